@@ -2,9 +2,10 @@
 #
 #   make              build the programs
 #   make demo         install what is missing, build, run the main job on generated data
-#   make test         install what the tests need, run all of them; LINT=yes: and make lint
-#   make check        the quick part of them
-#   make unit     one suite of them; also: make tools, make interop, make page, make lifecycle
+#   make test         install what the quick tests need, and run them; also named make check
+#   make test-all     the same for all tests. Both take TESTS='NAME...' (see tests/programs.sh) and LINT=yes
+#   make unit         one suite, without installing; also: make tools, make interop, make page, make lifecycle
+#   make coverage     line coverage by folder, of the quick tests or of TESTS
 #   make torture  loss of power, kill -9, full disks, no memory, random requests: TORTURE_CUTS, TORTURE_SECONDS,
 #                 TORTURE_REQUESTS; runs of the lifecycle test: TORTURE_RUNS (long)
 #   make bench        compare with influxd, VictoriaMetrics and DuckDB (long)
@@ -19,6 +20,7 @@
 #
 # Only apt installs what is missing; elsewhere the build names it. LIBRAFT=FOLDER, DYGRAPHS=FILE: see docs/install.md.
 # SANITIZER=address,undefined works with every target. V=1 prints whole commands.
+# WERROR=yes makes each warning in lib and cmd an error.
 
 VERSION = 0.6.0-dev
 PREFIX ?= /usr/local
@@ -35,6 +37,7 @@ TORTURE_REQUESTS ?= 1000000
 
 comma := ,
 BUILD ?= build$(if $(SANITIZER),-$(subst $(comma),-,$(SANITIZER)))
+FUZZ_BUILD = build-fuzz
 
 ifeq ($(origin CC),default)
 CC = gcc
@@ -90,6 +93,12 @@ override CFLAGS += -fsanitize=$(SANITIZER) -fno-sanitize-recover=all -fno-omit-f
 override LDFLAGS += -fsanitize=$(SANITIZER)
 endif
 
+# The test targets compile through ccache if it is installed. Objects then do not name the
+# checkout's path, so that all checkouts share them.
+CCACHE =
+WITH_CCACHE = CCACHE="$$(command -v ccache)"
+RELOCATABLE = $(if $(CCACHE),'-fdebug-prefix-map=$(CURDIR)=.')
+
 LIB_SOURCES := $(sort $(shell find lib -name "*.c"))
 PROGRAMS := $(notdir $(sort $(wildcard cmd/*)))
 UNIT_TESTS := $(patsubst tests/unit/%.c,%,$(sort $(wildcard tests/unit/test_*.c)))
@@ -108,10 +117,10 @@ brief = $(if $(filter 1,$(V)),,@$(if $(findstring s,$(firstword -$(MAKEFLAGS))),
 LIB_OBJECTS := $(LIB_SOURCES:%.c=$(BUILD)/%.o)
 LIB := $(BUILD)/libtsmkit.a
 
-.PHONY: all demo test check unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
+.PHONY: all demo test test-all coverage check unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
 	releases lifecycle deb test-deb test-arm64 clean deps-build deps-test deps-torture deps-lint \
 	deps-bench deps-deb deps-check \
-	image deps-rootfs
+	image deps-rootfs test-helpers
 .DELETE_ON_ERROR:
 .SECONDARY:
 
@@ -127,9 +136,14 @@ $(READY): Makefile scripts/prerequisites.sh $(wildcard $(LIBRAFT_A)) | $(FETCHED
 
 $(BUILD)/%.o: %.c Makefile | $(READY)
 	@mkdir -p $(@D)
-	$(call brief,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -MT '$$(BUILD)/$*.o' -c -o $@ $<
+	$(call brief,CC)$(CCACHE) $(CC) $(CPPFLAGS) $(CFLAGS) $(RELOCATABLE) -MMD -MP -MT '$$(BUILD)/$*.o' -c -o $@ $<
+
+$(BUILD)/lib/%.o $(BUILD)/cmd/%.o: private override CFLAGS += $(if $(WERROR),-Werror)
+# Optimizing the test functions takes longer than it saves.
+$(BUILD)/tests/unit/test_%.o: private override CFLAGS += -O0
 
 $(LIB): $(LIB_OBJECTS)
+$(LIB) $(BUILD)/libunit.a $(FUZZ_BUILD)/libtsmkit.a $(FUZZ_BUILD)/libunit.a:
 	@rm -f $@
 	$(call brief,AR)$(AR) rcs $@ $^
 
@@ -138,14 +152,16 @@ objects_of = $(patsubst %.c,$(BUILD)/%.o,$(sort $(wildcard cmd/$(1)/*.c)))
 $(PROGRAMS:%=$(BUILD)/%): $(BUILD)/%: $$(call objects_of,$$*) $(LIB)
 	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
-$(BUILD)/unit/%: $(BUILD)/tests/unit/%.o $(UNIT_SUPPORT:%.c=$(BUILD)/%.o) $(LIB)
+# From an archive, a unit test links only the helpers that it uses, and their part of the library.
+$(BUILD)/libunit.a: $(UNIT_SUPPORT:%.c=$(BUILD)/%.o)
+$(BUILD)/unit/%: $(BUILD)/tests/unit/%.o $(BUILD)/libunit.a $(LIB)
 	@mkdir -p $(@D)
-	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS) -lcmocka
+	$(call brief,LD)$(CC) $(LDFLAGS) $(WRAPS) -o $@ $^ $(LDLIBS) -lcmocka
 
-$(BUILD)/unit/test_raft_peers: override LDFLAGS += -Wl,--wrap=tsm_monotonic,--wrap=tsm_link_read
-$(BUILD)/unit/test_many_fields: override LDFLAGS += -Wl,--wrap=tsm_series_field_seek \
+%/unit/test_raft_peers: WRAPS = -Wl,--wrap=tsm_monotonic,--wrap=tsm_link_read
+%/unit/test_many_fields: WRAPS = -Wl,--wrap=tsm_series_field_seek \
 	-Wl,--wrap=tsm_series_field_cells,--wrap=tsm_select_run
-$(BUILD)/unit/test_install_again: override LDFLAGS += \
+%/unit/test_install_again: WRAPS = \
 	-Wl,--wrap=tsm_raft_ask,--wrap=tsm_raft_answer_write,--wrap=tsm_raft_check_room
 
 # A group with simulated threads, clocks, memory and network.
@@ -255,7 +271,7 @@ DEBIAN_BUILD = gcc pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
 DEBIAN_CHECK = $(DEBIAN_BUILD) libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
 	python3 procps openssl python3-msgpack
 DEBIAN_ROOTFS = binutils ca-certificates curl influxdb influxdb-client less mawk procps wget
-DEBIAN_TEST = $(DEBIAN_CHECK) clang libclang-rt-dev python3-influxdb python3-pandas postgresql prometheus nginx-light \
+DEBIAN_TEST = $(DEBIAN_CHECK) ccache clang lld libclang-rt-dev python3-influxdb python3-pandas postgresql prometheus nginx-light \
 	strace iproute2 chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS) \
 	$(DEBIAN_ROOTFS) buildah umoci bubblewrap iproute2 python3-yaml $(DEBIAN_COMPOSE)
 # Chromium depends on a session bus. apt's first choice brings the system bus, which cannot be disabled.
@@ -305,21 +321,42 @@ demo: deps-build
 	@$(MAKE) --no-print-directory $(PARALLEL) all $(BUILD)/bench/generate
 	@BUILD=$(BUILD) bash examples/demo.sh
 
-test: deps-test $(if $(LINT),deps-lint)
-	@$(MAKE) --no-print-directory $(PARALLEL) all test-programs releases $(if $(SANITIZER),,fuzz-programs)
-	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) LINT=$(LINT) bash tests/run.sh $(TESTS)
+# The chosen test programs decide what is installed and built.
+SUITES = $(or $(TESTS),$(if $(filter test-all,$@),all,quick)) $(if $(LINT),lint)
+list_programs = $(shell SANITIZER=$(SANITIZER) bash tests/programs.sh $(1))
+CHOSEN = $(or $(call list_programs,$(SUITES)),$(error TESTS names no test that can run))
+SLOW = $(filter-out $(call list_programs,quick) unit/% lint,$(CHOSEN))
+TEST_PACKAGES = $(if $(SLOW),deps-test,deps-check) $(if $(filter lint,$(CHOSEN)),deps-lint)
+UNIT_GOALS = $(foreach p,$(filter unit/%,$(CHOSEN)),$(firstword $(subst :, ,$(p))))
+SLOW_GOALS = $(patsubst sanitized/%,$(FUZZ_BUILD)/unit/%,$(filter sanitized/%,$(SLOW))) \
+	$(if $(filter fuzz growth,$(SLOW)),fuzz-programs) $(if $(filter-out fuzz growth sanitized/%,$(SLOW)),releases)
 
-check: deps-check
-	@$(MAKE) --no-print-directory $(PARALLEL) all test-programs
-	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) bash tests/run.sh check
+check: test
+test test-all:
+	@$(MAKE) --no-print-directory $(TEST_PACKAGES)
+	@$(MAKE) --no-print-directory $(PARALLEL) $(WITH_CCACHE) all test-helpers $(UNIT_GOALS:%=$(BUILD)/%) $(SLOW_GOALS)
+	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) bash tests/run.sh $(SUITES)
+
+# clang can keep its counters in a mapped file. gcov would lose those of each daemon that a test kills.
+COVERAGE_BUILD = build-coverage
+COVERAGE_FLAGS = -fprofile-instr-generate -fcoverage-mapping -fprofile-update=atomic -mllvm -runtime-counter-relocation
+coverage:
+	@$(MAKE) --no-print-directory $(TEST_PACKAGES)
+	$(call need,clang lld libclang-rt-dev llvm)
+	@$(MAKE) --no-print-directory $(PARALLEL) BUILD=$(COVERAGE_BUILD) CC=clang OPTIMIZE=-O1 WARNINGS=-w \
+	    CFLAGS='$(COVERAGE_FLAGS)' LDFLAGS='-fprofile-instr-generate -fuse-ld=lld' \
+	    all test-helpers $(UNIT_GOALS:%=$(COVERAGE_BUILD)/%)
+	@$(if $(SLOW),$(MAKE) --no-print-directory $(PARALLEL) $(WITH_CCACHE) $(SLOW_GOALS))
+	@ln -sf $(abspath $(addprefix $(BUILD)/torture/,$(TESTED_RELEASES) last before-last)) $(COVERAGE_BUILD)/torture
+	@BUILD=$(abspath $(COVERAGE_BUILD)) bash tests/coverage.sh $(SUITES)
 
 # One suite, without installing anything.
 lifecycle: releases
 unit tools interop page lifecycle: all test-programs
 	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) bash tests/run.sh $@
 
-test-programs: $(UNIT_TESTS:%=$(BUILD)/unit/%) $(BUILD)/unit/test_world $(INTEROP_TOOLS:%=$(BUILD)/interop/%) $(BUILD)/bench/generate \
-	$(BUILD)/bench/load $(BUILD)/bench/tsbs torture-programs
+test-programs: $(UNIT_TESTS:%=$(BUILD)/unit/%) $(BUILD)/unit/test_world test-helpers
+test-helpers: $(INTEROP_TOOLS:%=$(BUILD)/interop/%) $(addprefix $(BUILD)/bench/,generate load tsbs) torture-programs
 
 torture: deps-torture
 	@$(MAKE) --no-print-directory $(PARALLEL) all torture-programs $(BUILD)/unit/test_raft_group $(BUILD)/unit/test_world \
@@ -336,28 +373,35 @@ test-arm64:
 	@MAKEFLAGS= bash tests/arm64.sh $(DEBIAN_LIBRARIES) libcmocka-dev
 
 # ---- fuzzing: the library again, by clang with libFuzzer ----------------------------------------
-FUZZ_BUILD = build-fuzz
-FUZZ_FLAGS = -std=c11 -O1 -g -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -pthread -w
+FUZZ_FLAGS = -std=c11 -O1 -gline-tables-only -ffp-contract=off -fsigned-char \
+	-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -pthread -w
+FUZZ_LINK = clang -fsanitize=address,undefined -pthread $(if $(shell command -v ld.lld),-fuse-ld=lld)
 
 $(FUZZ_BUILD)/%.o: %.c Makefile | $(READY)
 	@mkdir -p $(@D)
-	$(call brief,CC)clang $(CPPFLAGS) $(FUZZ_FLAGS) -MMD -MP -c -o $@ $<
+	$(call brief,CC)$(CCACHE) clang $(CPPFLAGS) $(FUZZ_FLAGS) $(RELOCATABLE) -MMD -MP -c -o $@ $<
 
 $(FUZZ_BUILD)/lib/net/page/page.o: $(PAGE)
 
 $(FUZZ_BUILD)/libtsmkit.a: $(LIB_SOURCES:%.c=$(FUZZ_BUILD)/%.o)
-	@rm -f $@
-	$(call brief,AR)$(AR) rcs $@ $^
+$(FUZZ_BUILD)/libunit.a: $(UNIT_SUPPORT:%.c=$(FUZZ_BUILD)/%.o)
+
+# The suite "sanitized": unit tests, linked with the fuzzers' library for its ASan and UBSan.
+$(FUZZ_BUILD)/tests/unit/%.o: FUZZ_FLAGS += -O0 -fno-sanitize=fuzzer-no-link
+$(FUZZ_BUILD)/unit/%: SNAPPY = -lsnappy
+$(FUZZ_BUILD)/unit/%: $(FUZZ_BUILD)/tests/unit/%.o $(FUZZ_BUILD)/libunit.a $(FUZZ_BUILD)/libtsmkit.a
+	@mkdir -p $(@D)
+	$(call brief,LD)$(FUZZ_LINK) $(WRAPS) -o $@ $^ $(LDLIBS) -lcmocka
 
 $(FUZZ_BUILD)/fuzz_%: SNAPPY = -lsnappy
 $(FUZZ_BUILD)/fuzz_%: $(FUZZ_BUILD)/tests/fuzz/fuzz_%.o $(FUZZ_SUPPORT:%.c=$(FUZZ_BUILD)/%.o) $(FUZZ_BUILD)/libtsmkit.a
-	$(call brief,LD)clang -fsanitize=fuzzer,address,undefined -pthread -o $@ $^ $(LDLIBS)
+	$(call brief,LD)$(FUZZ_LINK) -fsanitize=fuzzer -o $@ $^ $(LDLIBS)
 
 # Counts the comparisons that clang reports to it, and what the C library copies and searches.
 GROWTH_WRAPS = __asan_memcpy __asan_memmove __asan_memset memcmp memchr crypt_gensalt_rn
 $(FUZZ_BUILD)/growth: SNAPPY = -lsnappy
 $(FUZZ_BUILD)/growth: $(FUZZ_BUILD)/tests/growth/growth.o $(FUZZ_BUILD)/libtsmkit.a
-	$(call brief,LD)clang -fsanitize=address,undefined -pthread $(GROWTH_WRAPS:%=-Wl,--wrap=%) -o $@ $^ $(LDLIBS)
+	$(call brief,LD)$(FUZZ_LINK) $(GROWTH_WRAPS:%=-Wl,--wrap=%) -o $@ $^ $(LDLIBS)
 
 fuzz-programs: $(FUZZERS:%=$(FUZZ_BUILD)/%) $(FUZZ_BUILD)/growth
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # tests/bare-root.sh [DIRECTORY]: do `make demo` and `make test` work on a bare Debian? Makes one with
-# debootstrap (nothing but git and make in it), clones this repository's HEAD into it, and runs both
-# there. RELEASE is bookworm (Debian 12, the default) or trixie (13). Needs root, debootstrap and a
-# network, and as long as `make test`. Everything is removed in the end; with DIRECTORY the logs
-# (demo.log, test.log) are kept there. Exit status 0 when both commands succeed.
+# debootstrap (nothing but make and sudo in it), unpacks this repository's HEAD into it, and runs both
+# there as a user with sudo. RELEASE is bookworm (Debian 12, the default) or trixie (13). Needs root,
+# debootstrap and a network. Everything is removed in the end; with DIRECTORY the logs (demo.log,
+# test.log) are kept there. Exit status 0 when both commands succeed, and no test is skipped.
 set -eu
 cd "$(dirname "$0")/.."
 logs=${1:-}
@@ -17,24 +17,27 @@ trap 'rm -rf --one-file-system "$work"' EXIT
 trap 'exit 1' INT TERM HUP
 
 echo "making a bare root"
-make_root "${RELEASE:-bookworm}" "$root" git,make,ca-certificates
-if registry=$(npm config get registry 2>/dev/null) && [ -n "$registry" ]; then
-    echo "registry=$registry" >"$root/root/.npmrc"
-fi
-git clone -q --no-hardlinks . "$root/root/tsmkit"
-before=$(chroot "$root" dpkg-query -W | wc -l)
+make_root "${RELEASE:-bookworm}" "$root" make,sudo,ca-certificates
+chroot "$root" useradd --create-home user
+echo 'user ALL=(ALL) NOPASSWD: ALL' >"$root/etc/sudoers.d/user"
+git archive --prefix=tsmkit/ HEAD | chroot --userspec=user:user "$root" tar -x -C /home/user
+
+count_packages() {
+    chroot "$root" dpkg-query -W | wc -l
+}
+echo "it has $(count_packages) packages"
 
 status=0
 for command in demo test; do
     echo "make $command"
     start=$SECONDS
-    if ! inside "$root" "cd tsmkit && make $command" >"$work/$command.log" 2>&1 </dev/null; then
+    if ! inside "$root" "su - user -c 'cd tsmkit && TEST_SKIPS=tests/skips.txt make $command'" \
+        >"$work/$command.log" 2>&1 </dev/null; then
         echo "make $command failed:"
         status=1
     fi
     tail -n 25 "$work/$command.log" | sed 's/^/    /'
-    echo "make $command: $((SECONDS - start)) s"
+    echo "make $command: $((SECONDS - start)) s, now $(count_packages) packages"
 done
-echo "packages: $before before, $(chroot "$root" dpkg-query -W | wc -l) after"
 [ -z "$logs" ] || { mkdir -p "$logs" && cp "$work"/*.log "$logs"; }
 exit $status

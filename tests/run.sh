@@ -1,70 +1,56 @@
 #!/usr/bin/env bash
-# tests/run.sh [NAME...]: runs test programs side by side, and counts. A name is a suite (unit,
-# tools, daemon, interop, page, fuzz, lifecycle, lint), a program as it is printed, or check: the
-# quick part. The suite daemon is tests of tools once more, beside daemons (tools/both_ways.bash).
+# tests/run.sh [NAME...]: runs test programs side by side, and counts. tests/programs.sh explains
+# the names; the default is all. Wall and CPU time of each program go to $BUILD/times.txt.
 # Each program speaks TAP. One that dies, gives fewer results than it planned, or skips without a
 # reason counts as failed. The reports of those that failed are repeated in short at the end. The
 # last line is "N passed, N failed, N skipped". A sanitizer's report is a failure too, also if it
 # comes from a process whose exit status the test ignores. So tests add to ASAN_OPTIONS, and never
 # replace it.
-# Environment: BUILD (absolute), SANITIZER, LINT (not empty: lint is among all), TEST_JOBS,
-# EMULATOR (a program that runs the unit tests), TEST_SKIPS (a file like tests/skips.txt: a skip
-# that it does not list fails).
+# Environment: BUILD (absolute), SANITIZER, LINT (not empty: lint is among all), TEST_JOBS (a fixed
+# number of programs at a time), EMULATOR (a program that runs the unit tests), TEST_SKIPS (a file
+# like tests/skips.txt: a skip that it does not list fails).
 set -u
 cd "$(dirname "$0")/.." || exit 1
-# Two programs for each CPU, as many tests wait more than they work.
-: "${BUILD:=$PWD/build}" "${SANITIZER:=}" "${TEST_JOBS:=$(($(nproc) < 4 ? 2 * $(nproc) : 8))}"
+: "${BUILD:=$PWD/build}" "${SANITIZER:=}"
+cpus=$(($(nproc) < 8 ? $(nproc) : 8))
+least_jobs=${TEST_JOBS:-$cpus} most_jobs=${TEST_JOBS:-$((cpus + 4))}
+if [[ ! $least_jobs =~ ^[1-9][0-9]*$ ]]; then
+    echo "tests/run.sh: TEST_JOBS must be a positive number, not '$TEST_JOBS'" >&2
+    exit 2
+fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-export BUILD SANITIZER TEST_PORTS=$work/ports TEST_RESULTS=$work
-
-SLOW_UNITS='damage|engine_wal|numbers|query_memory|raft_(group|legacy|members|peers)|repair|world.*'
-
-# Prints the programs that the names stand for.
-programs() {
-    local name
-    for name; do
-        case $name in
-        unit) (cd tests && printf '%s\n' unit/test_world:{groups,clusters,disks,sabotage} unit/test_*.c | sed 's/\.c$//') ;;
-        tools) (cd tests && printf '%s\n' tools/*.bats) ;;
-        daemon) (cd tests/tools && grep -l '^load both_ways' -- *.bats | sed 's|^|daemon/|') ;;
-        interop | page) (cd tests && printf '%s\n' "$name"/*.test) ;;
-        fuzz) [ -n "$SANITIZER" ] || printf '%s\n' fuzz growth ;;
-        check)
-            printf '%s\n' tools/{ingest,query,inspect,compact,wal,readme}.bats \
-                interop/{http,ddl,access,releases}.test
-            programs unit | grep -vE "/test_($SLOW_UNITS)$"
-            ;;
-        lifecycle) printf '%s\n' lifecycle/{sites,clusters,disks,cluster-disks,upgrade,upgrade-before-last} ;;
-        lifecycle/sites | lifecycle/clusters | lifecycle/upgrade | lifecycle/upgrade-before-last) echo "$name" ;;
-        lifecycle/disks | lifecycle/cluster-disks) echo "$name" ;;
-        lint | growth | unit/test_* | */*.bats | */*.test) echo "$name" ;;
-        *) echo "tests/run.sh: no suite named '$name'" >&2 && return 2 ;;
-        esac
-    done
-}
+export BUILD SANITIZER TEST_PORTS=$work/ports
+# Tests start Python thousands of times, and a version manager's wrapper takes longer than they do.
+if [ -x /usr/bin/python3 ]; then
+    mkdir "$work/bin" && ln -s /usr/bin/python3 "$work/bin" && PATH=$work/bin:$PATH
+fi
 
 start() {
-    local limit=1200 # seconds
+    local limit=1200 file=${1%%:*} part=${1#*:} # the limit is in seconds
+    local upgrade=(python3 tests/lifecycle/upgrade.py --order 'all parts in turns')
     case $1 in
-    daemon/*) set -- env BESIDE_DAEMON=1 bats --tap "tests/tools/${1#*/}" ;;
-    unit/test_world:*) set -- ${EMULATOR:+"$EMULATOR"} "$BUILD/${1%:*}" "${1#*:}" ;;
-    unit/*) set -- env CMOCKA_MESSAGE_OUTPUT=TAP ${EMULATOR:+"$EMULATOR"} "$BUILD/$1" ;;
+    daemon/*) set -- BESIDE_DAEMON=1 bats --tap "tests/tools/${1#*/}" ;;
+    unit/test_world:*) set -- ${EMULATOR:+"$EMULATOR"} "$BUILD/$file" "$part" ;;
+    unit/*) set -- CMOCKA_MESSAGE_OUTPUT=TAP ${EMULATOR:+"$EMULATOR"} "$BUILD/$1" ;;
+    sanitized/*) set -- CMOCKA_MESSAGE_OUTPUT=TAP "build-fuzz/unit/${1#*/}" ;;
     *.bats) set -- bats --tap "tests/$1" ;;
+    *.bats:quick) set -- bats --tap --filter-tags quick "tests/$file" ;;
+    *.bats:slow) set -- bats --tap --filter-tags '!quick' "tests/$file" ;;
     *.test) set -- "tests/$1" ;;
+    *.test:*) set -- "tests/$file" "$part" ;;
     lifecycle/sites) set -- python3 tests/lifecycle/run.py ;;
     lifecycle/clusters) set -- python3 tests/lifecycle/run.py --clusters --each-once ;;
     lifecycle/disks) set -- python3 tests/lifecycle/run.py --disks --each-once --pools folder ;;
     lifecycle/cluster-disks) set -- python3 tests/lifecycle/run.py --disks --each-once --clusters ;;
-    lifecycle/upgrade) set -- python3 tests/lifecycle/upgrade.py --order 'all parts in turns' ;;
-    lifecycle/upgrade-before-last)
-        set -- python3 tests/lifecycle/upgrade.py --order 'all parts in turns' --last "$BUILD/torture/before-last"
-        ;;
-    lint) limit=2400 && set -- bash tests/lint.sh ;;
+    lifecycle/upgrade) set -- "${upgrade[@]}" ;;
+    lifecycle/upgrade-*) set -- "${upgrade[@]}" --last "$BUILD/torture/${1#*-}" ;;
+    lint) limit=3600 && set -- bash tests/lint.sh ;;
     growth) set -- build-fuzz/growth ;;
     fuzz) set -- bash tests/fuzz/short.sh ;;
     esac
-    TEST_SKIPS='' timeout "$limit" "$@"
+    # A shell's background jobs ignore these two signals, but tests send them.
+    TEST_SKIPS='' timeout "$limit" env --default-signal=INT,QUIT "$@"
 }
 
 # Prints each "not ok" of a report with the last comments before it, where a seed may be, and with
@@ -82,32 +68,33 @@ failures() {
         END { show(10) }' "$1"
 }
 
-# Runs one program, prints its report in one piece, and notes its counts.
+# Runs one program, prints its report in one piece, and notes its counts and times.
 run() {
-    local log=$TEST_RESULTS/${1//\//-} status report
-    if [ -n "$SANITIZER" ]; then
+    local log=$work/${1//[\/:]/-} status report TIMEFORMAT='%2R %2U %2S'
+    if [[ -n $SANITIZER || $1 == sanitized/* ]]; then
         export ASAN_OPTIONS=${ASAN_OPTIONS-}:log_path=$log.report
         export TSAN_OPTIONS=${TSAN_OPTIONS-}:log_path=$log.report
         # Beside AddressSanitizer, gcc's runtime writes only the summary to the file.
         export UBSAN_OPTIONS=${UBSAN_OPTIONS-}:print_summary=1:report_error_type=1:log_path=$log.report
     fi
-    start "$1" >"$log.out" 2>"$log.err" </dev/null
+    { time start "$1" >"$log.out" 2>"$log.err" </dev/null; } 2>"$log.time"
     status=$?
     for report in "$log".report.*; do
         grep -qs '^SUMMARY: ' "$report" || continue
         { echo "not ok - a sanitizer's report" && sed 's/^/# /' "$report"; } >>"$log.out"
     done
     # cmocka has no place for a reason, so its tests print "# skip REASON" before they skip.
-    awk -v name="$1" -v status=$status -v seconds=$SECONDS -v counts="$TEST_RESULTS/counts" \
-        -v list="${TEST_SKIPS-}" '
+    LC_ALL=C awk -v name="$1" -v file="${1%%:*}" -v status=$status -v counts="$work/counts" \
+        -v times="$(tail -n 1 "$log.time" | tr , .)" -v list="${TEST_SKIPS-}" '
+        BEGIN { sub(/^sanitized/, "unit", file); split(times, time) }
         BEGIN { while (list != "" && (getline line <list) > 0) listed[line] }
         /^1\.\.[0-9]+/ { planned += substr($1, 4) }
         /^# skip / { reason = ":" substr($0, 7) }
         tolower($0) ~ /^(ok .* |not ok [0-9]+ )# skip/ {
-            if (name ~ /^unit/ && $0 ~ /ok [0-9]+ #/) why = substr(reason, 3)
+            if (file ~ /^unit/ && $0 ~ /ok [0-9]+ #/) why = substr(reason, 3)
             else why = match(tolower($0), /# skip +/) ? substr($0, RSTART + RLENGTH) : ""
             if (why == "") { bad++; reason = ": a skip needs a reason" }
-            else if (list == "" || (name ": " why) in listed) skipped++
+            else if (list == "" || (file ": " why) in listed) skipped++
             else { bad++; reason = reason ": this skip is not listed in " list }
             sub(/^(not )?ok /, "")
             notes = notes "    " $0 reason "\n"; reason = ""
@@ -119,35 +106,85 @@ run() {
             n = ok + bad + skipped
             if (n < planned || (status && !bad) || !n) {
                 bad++
-                printf "not ok - %s: exit status %d after %d of %d results\n", name, status, n, planned
+                notes = notes sprintf("not ok - %s: exit status %d after %d of %d results\n",
+                    name, status, n, planned)
             }
-            printf "%-40s %5d passed %3d failed  %4ds\n%s", name, ok, bad, seconds, notes
-            print ok + 0, bad + 0, skipped + 0 >>counts
+            printf "%-37s %4d passed %2d failed %5.1f s, CPU %5.1f s\n%s",
+                name, ok, bad, time[1], time[2] + time[3], notes
+            printf "%d %d %d %s %.1f %.1f\n", ok, bad, skipped, name, time[1], time[2] + time[3] >>counts
             exit bad > 0
         }' "$log.out" >"$log" || {
         # A traceback has its cause last, so the end of stderr gets a share.
         { cat "$log" && failures "$log.out" | head -60 && tail -12 "$log.err"; } >"$log.again"
         { failures "$log.out" | head -200 && tail -40 "$log.err"; } >>"$log"
     }
-    flock "$TEST_RESULTS" cat "$log"
+    {
+        flock 9 && echo >&9
+        printf '[%*d/%d] ' ${#total} "$(wc -l <"$work/printed")" "$total" && cat "$log"
+    } 9>>"$work/printed"
 }
-export -f start failures run
 
-if [ $# -gt 0 ]; then
-    programs "$@" >"$work/named" || exit
-else
-    # Tests of tools mostly wait, and the others mostly compute: they take turns.
-    paste -d '\n' <(programs tools/{group,tasks}.bats tools daemon) \
-        <(programs fuzz page interop lifecycle ${LINT:+lint} unit) >"$work/named"
-fi
-awk 'NF && !seen[$0]++' "$work/named" >"$work/list"
+# Prints the programs by their wall time in tests/times.txt. A new one counts as ten seconds.
+longest_first() {
+    awk 'BEGIN { while ((getline <"tests/times.txt") > 0) wall[$1] = $2 }
+        { print ($1 in wall) ? wall[$1] : 10, $1 }' "$work/list" | LC_ALL=C sort -srn | cut -d ' ' -f 2
+}
+
+# Sets `idle` to the time that the CPUs have been idle, in hundredths of a second.
+read_idle_time() {
+    local waiting
+    read -r _ _ _ _ idle waiting _ </proc/stat
+    idle=$((idle + waiting))
+}
+
+# Returns when another program may start: one for each CPU, and more after each half second in which
+# half a CPU was idle. Many tests mostly wait, but an overload would start elections in their groups.
+wait_for_room() {
+    local ticks=0 idle before pid
+    read_idle_time
+    while :; do
+        for pid in "${!running[@]}"; do
+            kill -0 "$pid" 2>/dev/null || unset 'running[pid]'
+        done
+        ((${#running[@]} >= least_jobs)) || return 0
+        read -rt 0.05 <>"$work/never" # sleeps without starting a process
+        ((++ticks % 10 == 0)) || continue
+        before=$idle
+        read_idle_time
+        ((idle - before < 25 || ${#running[@]} >= most_jobs)) || return 0
+    done
+}
+
+# Each program has a process group of its own, to which timeout passes the signal on.
+interrupt() {
+    local pid
+    for pid in $(jobs -p); do pkill -P "$pid"; done
+    wait
+    exit "$1"
+}
+trap 'interrupt 129' HUP
+trap 'interrupt 130' INT
+trap 'interrupt 143' TERM
+
+[ $# -gt 0 ] || set -- all ${LINT:+lint}
+bash tests/programs.sh "$@" >"$work/list" || exit
+total=$(wc -l <"$work/list")
 : >"$work/counts"
-# shellcheck disable=SC2016 # for the inner shell
-xargs -r -n 1 -P "$TEST_JOBS" bash -c 'run "$1"' - <"$work/list"
+echo "running $total test programs, the longest first"
+mkfifo "$work/never"
+running=() # by process id
+for program in $(longest_first); do
+    wait_for_room
+    run "$program" &
+    running[$!]=$program
+done
+wait
+touch "$BUILD/times.txt"
+cut -d ' ' -f 4- "$work/counts" | LC_ALL=C sort -su -k 1,1 -o "$BUILD/times.txt" - "$BUILD/times.txt"
 for report in "$work"/*.again; do
     [ ! -e "$report" ] || { echo '---- failed ----' && cut -b -1000 "$report"; }
 done
-awk -v programs="$(wc -l <"$work/list")" '
+awk -v programs="$total" '
     { passed += $1; failed += $2; skipped += $3 }
     END {
         failed += programs - NR

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# tests/fuzz/short.sh: every fuzzer for a few seconds, with a fixed seed; part of `make test`.
+# tests/fuzz/short.sh: every fuzzer for a few seconds, with a fixed seed; part of `make test-all`.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 names=()

@@ -24,6 +24,7 @@ all_kinds() {
     mv gone pool
 }
 
+# bats test_tags=quick
 @test "each kind of backup has evicted files, their deletes, and the newest points" {
     evicted
     serve
@@ -104,6 +105,7 @@ all_kinds() {
     has_all new later
 }
 
+# bats test_tags=quick
 @test "points that are only in a write-ahead log are in the backup" {
     weeks 0 1
     mkfifo pipe
@@ -257,6 +259,7 @@ all_kinds() {
     [ $step -gt 3 ]
 }
 
+# bats test_tags=quick
 @test "a damaged manifest or file is named, and a renewal cures it" {
     evicted
     tsm-cluster -d data backup saved
@@ -274,6 +277,7 @@ all_kinds() {
     has_all new
 }
 
+# bats test_tags=quick
 @test "what is no backup is not overwritten" {
     weeks 0 1
     mkdir -p mine/data

@@ -64,6 +64,7 @@ shorten() {
     mv stump "$1"
 }
 
+# bats test_tags=quick
 @test "a backup keeps its copy of a file that is cut, changed or missing, and saves all else" {
     weeks 0 4
     tsm-query -d data -b db "DELETE FROM m WHERE host = 'h1'"
@@ -234,6 +235,7 @@ has_logged() {
     both_have_all
 }
 
+# bats test_tags=quick
 @test "a backup keeps the deletes that its copy has missed" {
     weeks 0 1
     weeks 0 1 other

@@ -6,10 +6,6 @@ bats_require_minimum_version 1.5.0
 load s3/store
 load s3/mock
 
-setup_file() {
-    install_store
-}
-
 # refusal STATUS CODE: a part of a rule.
 refusal() {
     echo "status: $1, body: \"<Error><Code>$2</Code></Error>\""

@@ -37,6 +37,7 @@ place() {
     awk -F '\t' -v path="$here/$1" '$6 == path {print $1, $3}' cp
 }
 
+# bats test_tags=quick
 @test "a file that is complete is passed over, one that grows goes on, further ones are added" {
     lines 0 1000 >a
     load a

@@ -44,6 +44,7 @@ place() {
     tsm-cluster -H "http://127.0.0.1:${ports[0]}" place "$@"
 }
 
+# bats test_tags=quick
 @test "measurements go to their groups, and a query reads them all" {
     place x.a "$(group_of 0)"
     place x.b "$(group_of 1)"
@@ -119,6 +120,7 @@ place() {
     [[ $(ask 2 "SELECT count(v) FROM b") == *',1]'* ]]
 }
 
+# bats test_tags=quick
 @test "what a node of another group is told to change, the first group changes" {
     [[ $(ask 1 "CREATE DATABASE z; CREATE RETENTION POLICY week ON z DURATION 7d REPLICATION 1") != *error* ]]
     [[ $(ask 0 "SHOW RETENTION POLICIES ON z") == *'"week","168h0m0s"'* ]]
@@ -169,6 +171,7 @@ place() {
     done
 }
 
+# bats test_tags=quick
 @test "a continuous query reads and writes in all groups" {
     place x.a "$(group_of 1)"
     place x.b "$(group_of 0)"

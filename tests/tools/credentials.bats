@@ -161,6 +161,7 @@ says_fail() {
     done
 }
 
+# bats test_tags=quick
 @test "a routed request has the rights of its client" {
     enrolled_cluster
     must 0 "CREATE DATABASE y; GRANT READ ON x TO ann"

@@ -49,6 +49,7 @@ names() {
     gave 0 "$2"
 }
 
+# bats test_tags=quick
 @test "a unit that all numbers of a column have is taken off" {
     reads 'time,p\n@,31.25 W\n@,[N/A]\n@,0\n@,-4 W\n' 'p=31.25 p=0 p=-4'
     reads 'time;p\n@;1.234,5°C\n@;1.240°C\n' 'p=1234.5 p=1240'
@@ -62,6 +63,7 @@ names() {
     names '--units p:Main' p=7
 }
 
+# bats test_tags=quick
 @test "another unit is converted or rejected, and a string field keeps its units" {
     table 'time,p\n@,900 W\n@,1.001 kW\n@,2.5 MW\n'
     gave 2 ''

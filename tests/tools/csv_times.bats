@@ -46,6 +46,7 @@ asks() {
     has_times "$3"
 }
 
+# bats test_tags=quick
 @test "a clock whose name has the stem of the date's belongs to it" {
     reads 'MEETDATUM,MEETTIJD,v\n2024-03-05,08:00:00,1\n2024-03-06,08:00:00,2' \
         '2024-03-05T08:00 2024-03-06T08:00'
@@ -53,6 +54,7 @@ asks() {
         '2024-03-05 2024-03-06'
 }
 
+# bats test_tags=quick
 @test "years, quarters, months, weeks and days of digits" {
     reads 'Year,v\n1749,1\n2024,2' '1749-01-01 2024-01-01'
     reads 'time,v\n1990,1\n1991,2' '1990-01-01 1991-01-01'

@@ -45,6 +45,7 @@ END
     gives "DELETE FROM m WHERE s != 'ok' AND time >= '1970-01-08'; SELECT count(v) FROM m" 0,3
 }
 
+# bats test_tags=quick
 @test "--dry-run counts the values of the rows, on a directory" {
     counts_first
 }
@@ -97,6 +98,7 @@ END
     gives "DELETE FROM m WHERE s != 'ok'; SELECT v FROM m" ''
 }
 
+# bats test_tags=quick
 @test "a slip in a name is refused with the likely form" {
     put <<<$'m,host=host1,größe=xl,value=7 v=1,status="ok" 1\nm,host=b v=2,status="bad" 2'
     while IFS='|' read -r condition words; do
@@ -126,6 +128,7 @@ END
     gives "DROP SERIES FROM m WHERE hots::tag != 'b'; SELECT v FROM m" ''
 }
 
+# bats test_tags=quick
 @test "-p limits DELETE and DROP FIELD, unlike a policy in the configuration file" {
     gives 'CREATE DATABASE x; CREATE RETENTION POLICY "a b" ON x DURATION INF REPLICATION 1' ''
     echo 'rp: autogen' >config

@@ -91,6 +91,7 @@ evict() {
 
 # ---- there and back ----
 
+# bats test_tags=quick
 @test "all five types with their extremes are the same as dense files, and as TSM again" {
     unsigned=1 rows 0 7000 | put
     put <<'END'

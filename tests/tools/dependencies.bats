@@ -84,9 +84,62 @@ END
     run -1 grep 'apt-get install' calls
 }
 
-@test "make check needs no server but influxd" {
-    MAKEFLAGS='' run -0 make -n -C "$root" LIBRAFT=none MAKE=: check
-    [[ $output == *" influxdb "* && ! $output =~ postgresql|prometheus|nginx|chromium ]]
+# real_apt: apt-get is the real one, on an empty system in the folder apt, and dpkg is a stand-in.
+real_apt() {
+    mkdir -p apt/{etc/apt,var/{lib/{apt/lists,dpkg},cache/apt/archives,log/apt}} mirror
+    touch apt/var/lib/dpkg/status
+    echo x >mirror/a.deb
+    printf '%s\n' 'Package: tsm-sample' 'Version: 1' 'Architecture: all' 'Filename: a.deb' 'Size: 2' \
+        "SHA256: $(sha256sum <mirror/a.deb | cut -b -64)" >mirror/Packages
+    echo "deb [trusted=yes] file:$PWD/mirror ./" >apt/etc/apt/sources.list
+    printf '%s "%s";\n' Dir "$PWD/apt" Dir::State::status "$PWD/apt/var/lib/dpkg/status" \
+        Dir::Bin::dpkg "$PWD/bin/dpkg" APT::Sandbox::User root >apt.conf
+    export APT_CONFIG=$PWD/apt.conf
+    rm bin/apt-*
+    stand_in dpkg
+}
+
+@test "the installation waits for each of apt's locks, says so, and gives up at its limit" {
+    real_apt
+    for lock in lib/apt/lists/lock lib/dpkg/lock{-frontend,} cache/apt/archives/lock; do
+        rm -f held calls log
+        python3 -c 'import fcntl, signal, sys
+fcntl.lockf(lock := open(sys.argv[1], "w"), fcntl.LOCK_EX)
+open("held", "w")
+signal.pause()' "apt/var/$lock" 3>&- &
+        pids=($!)
+        wait_until test -e held
+        APT_LOCK_SECONDS=0 run -1 sh scripts/install-packages.sh tsm-sample
+        [[ $output == *"Could not get lock $PWD/apt/var/$lock"* ]]
+        sh scripts/install-packages.sh tsm-sample 2>log 3>&- &
+        pids+=($!)
+        wait_until grep "waiting up to 1800 s for apt's lock .*/$lock. .* process ${pids[0]}" log
+        run -1 grep -e --unpack calls
+        kill "${pids[0]}"
+        wait "${pids[1]}"
+        grep -e '--unpack.*a.deb' calls
+    done
+}
+
+# dry_make ARGUMENT...: sets `output` to the commands of this make alone.
+dry_make() {
+    MAKEFLAGS='' SANITIZER='' run -0 make -n -C "$root" LIBRAFT=none MAKE=: "$@"
+}
+
+@test "make test needs no server but influxd, no second compiler and no older release" {
+    dry_make deps-check
+    [[ $output == *" influxdb "* && ! $output =~ postgresql|prometheus|nginx|chromium|clang|npm ]]
+    for target in test check; do
+        dry_make $target
+        [[ $output == *deps-check*'run.sh quick'* && ! $output =~ deps-test|build-fuzz|\ releases ]]
+    done
+}
+
+@test "make installs and builds what the tests in TESTS need" {
+    dry_make test TESTS=tools/upgrade.bats
+    [[ $output == *deps-test*' releases'*'run.sh tools/upgrade.bats'* && $output != *fuzz-* ]]
+    dry_make test-all LINT=yes
+    [[ $output == *deps-lint*build-fuzz/unit/test_line*fuzz-programs*'run.sh all lint'* ]]
 }
 
 @test "libraft comes through mmdebstrap if apt's sources have another version" {

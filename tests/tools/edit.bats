@@ -60,6 +60,7 @@ each_command() {
     makes set-field m 'v = v + 1' --on-invalid keep -- "${a/3i/4i}" "$b"
 }
 
+# bats test_tags=quick
 @test "each command and its undo keep names and types, in a directory" {
     each_command
 }
@@ -112,6 +113,7 @@ each_command() {
     refuses 2 "named 'time'" rename-field _series Time time
 }
 
+# bats test_tags=quick
 @test "conflicts of values, tags and types are refused, or decided by an option" {
     store 'm,h=a v=1i 1' 'm,h=b v=2i 1' 'm,g=c,h=b v=3i 2' 'n v=0.5 9'
     refuses 1 'm,h=b v=2i at 1970-01-01T00:00:00.000000001Z would be overwritten' set-tag m h=b
@@ -143,6 +145,7 @@ each_command() {
     refuses 0 'edited 0 values' convert m s string
 }
 
+# bats test_tags=quick
 @test "set-field keeps the field's type, and stores no made-up result" {
     store 'm,h=a d=0,v=1500i 1' 'm,h=a v=2000i 2'
     refuses 1 'v=1.5 at' set-field m 'v = v / 1000'
@@ -160,6 +163,7 @@ each_command() {
         'm,h=a d=0,v=1500i,w=false 1' 'm,h=a v=2000i,w=true 2'
 }
 
+# bats test_tags=quick
 @test "the saved file keeps an expression from being applied twice, and is never overwritten" {
     store 'm v=1 1' 'm v=3 2'
     cp -a tsm-data backup
@@ -185,6 +189,7 @@ each_command() {
     has 'n v=1 1' 'n v=9 2' 'm v=5 3'
 }
 
+# bats test_tags=quick
 @test "after a kill the same command goes on, also in another spelling" {
     strace -o /dev/null true || skip "strace does not work here"
     store 'm v=1 1' "m v=3 $W"

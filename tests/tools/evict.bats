@@ -6,10 +6,6 @@ bats_require_minimum_version 1.5.0
 load both_ways
 load s3/store
 
-setup_file() {
-    install_store
-}
-
 setup() {
     prepare
 }
@@ -91,6 +87,7 @@ evicted_life() {
     "$pool" -d data --forget finished
 }
 
+# bats test_tags=quick
 @test "a folder: evicted files answer, are changed, fetched and restored" {
     evicted_life folder
 }

@@ -70,6 +70,7 @@ END
     done
 }
 
+# bats test_tags=quick
 @test "a continuous query by months is stored, shown and run" {
     need_clock
     put <<END
@@ -97,6 +98,7 @@ END
     gives 'SELECT * FROM daily' '2024-02-01,54 2024-03-01,8'
 }
 
+# bats test_tags=quick
 @test "a continuous query with HAVING and JOIN is stored, shown and run" {
     need_clock
     put <<END

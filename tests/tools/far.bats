@@ -7,10 +7,6 @@ load s3/store
 
 RANGE="time >= '2021-01-04' AND time < '2021-06-01'"
 
-setup_file() {
-    install_store
-}
-
 setup() {
     prepare
     start_store

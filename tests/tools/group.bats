@@ -5,6 +5,7 @@ bats_require_minimum_version 1.5.0
 
 load group
 
+# bats test_tags=quick
 @test "a group of three outlives its leader, and its members agree" {
     start_group
     curl -s -XPOST "$(url 1)/query?q=CREATE+DATABASE+x" | grep -v error
@@ -74,6 +75,7 @@ load group
     [ "$(curl -s -o body -w '%{http_code}' -u u1:x --data-binary "m value=1" "$(url 1)/write?db=x2")" = 403 ]
 }
 
+# bats test_tags=quick
 @test "what a client has seen it sees on every member" {
     start_group
     curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
@@ -270,6 +272,7 @@ damage() {
     touch -r time "$file"
 }
 
+# bats test_tags=quick
 @test "a file that a disk has damaged is found, and comes from another member" {
     local options=(--flush-interval 100ms --compact-interval 0s --scrub-interval 1s)
     start_group "${options[@]}"
@@ -702,6 +705,7 @@ is_whole() {
     [ "$(wc -l <numbers)" -eq 1 ]
 }
 
+# bats test_tags=quick
 @test "a backup under load has everything up to one write, and a new group starts from it" {
     start_group
     curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error

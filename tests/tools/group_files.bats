@@ -129,6 +129,7 @@ many_deletes() {
     settles_at 32
 }
 
+# bats test_tags=quick
 @test "lost tombstones bring no point back" {
     three_files
     curl -sf --data-binary $'m value=4i 4\nm value=5i 5' "$(url 0)/write?db=x"

@@ -84,6 +84,7 @@ as_influxd() {
     diff defaults printed
 }
 
+# bats test_tags=quick
 @test "each mapped key reaches its option" {
     conf 'bind-address = "localhost:1"' '[data]' 'max-series-per-database = 2' \
         '[coordinator]' 'max-concurrent-queries = 3' 'query-timeout = "1m0.5s"' \

@@ -34,6 +34,7 @@ json() {
     grep '^{' <<<"$stderr" | jq -r ".$1"
 }
 
+# bats test_tags=quick
 @test "stdin, files and - in turn; nothing on stdout, nothing on stderr" {
     echo 'm f=1 1' >a
     echo 'm f=2 2' >b
@@ -46,6 +47,7 @@ json() {
     [ "$(stored | wc -l)" -eq 4 ]
 }
 
+# bats test_tags=quick
 @test "the last value of a time wins: within a file, over files, over runs" {
     printf 'm f=1 1\nm f=2 1\nm f=1 2\nm f=1 3\n' >a
     echo 'm f=3 2' >b
@@ -54,6 +56,7 @@ json() {
     [ "$(stored)" = $'m f=2 1\nm f=3 2\nm f=4 3' ]
 }
 
+# bats test_tags=quick
 @test "all five types, escapes, comments, blank lines, CRLF, a last line without an end" {
     printf '# comment\n\n m\\ 1,t\\ a=x\\,y f=1.5,i=-2i,b=true,s="a \\"q\\" b" 1\r\nm2 v=1e3 2\nm3 v=f 3' | ingest
     run stored
@@ -63,6 +66,7 @@ json() {
     [[ $output == *'m3 v=false 3'* ]]
 }
 
+# bats test_tags=quick
 @test "gzip and LZ4 are recognised, on files and on stdin" {
     lines 100 | gzip >a.gz
     lines 100 100 | lz4 -q >b.lz4
@@ -71,6 +75,7 @@ json() {
     [ "$(stored | wc -l)" -eq 300 ]
 }
 
+# bats test_tags=quick
 @test "--precision: every unit" {
     for unit in ns:1 us:1000 ms:1000000 s:1000000000 m:60000000000 h:3600000000000; do
         rm -rf data
@@ -108,6 +113,7 @@ json() {
     [ "$(cut -d' ' -f3 <<<"$output" | sort -u | wc -l)" -eq 3 ]
 }
 
+# bats test_tags=quick
 @test "csv: measurement, tags, typed fields, time, separator, measurement column" {
     printf 'time,room,floor,t,n\n1,kitchen,2,20.5,3\n2,"a, b",1,21,4\n' >a.csv
     ingest -f csv --measurement air --tags room,floor --fields t,n:integer a.csv
@@ -132,6 +138,7 @@ json() {
     [ "$(json series)" -eq 7 ]
 }
 
+# bats test_tags=quick
 @test "rejected lines: told with file and line, saved, ingestible again, exit 3" {
     printf 'm f=1 1\nbad\nm f="x" 2\n' >a
     printf '\n\nm f=true 3\nm f=4 4\n' >b
@@ -286,6 +293,7 @@ json() {
     [ "$(wc -c <r)" -lt 1000 ]
 }
 
+# bats test_tags=quick
 @test "points beyond the retention policy, names that InfluxDB refuses" {
     tsm-query 'CREATE DATABASE db WITH DURATION 1d' >/dev/null
     printf 'm f=1 1\nm,time=1 f=1\nm time=1\nm time=1,f=2\n' >a
@@ -299,6 +307,7 @@ json() {
     [ "$(stored | wc -l)" -eq 1 ]
 }
 
+# bats test_tags=quick
 @test "-n writes nothing, but checks everything" {
     printf 'm f=1 1\nbad\nm f=1i 2\n' >a
     run --separate-stderr ingest -n --summary json a
@@ -487,6 +496,7 @@ wait_held() {
     held=
 }
 
+# bats test_tags=quick
 @test "a directory that another process holds: exit 75, which names it" {
     no_daemon "writers take no lock: the daemon has it"
     start_held
@@ -501,6 +511,7 @@ wait_held() {
     [ "$(stored)" = 'm f=2 2' ]
 }
 
+# bats test_tags=quick
 @test "SIGTERM and SIGINT: what was read is stored, exit 1, and the message says how far" {
     for signal in TERM INT; do
         rm -rf data pipe
@@ -520,6 +531,7 @@ wait_held() {
     done
 }
 
+# bats test_tags=quick
 @test "kill -9: nothing unfinished is seen, and the next run goes on" {
     lines 10 | ingest
     for delay in 0.02 0.05 0.1 0.2; do
@@ -634,6 +646,7 @@ b" 1800000000000000000
 END
 }
 
+# bats test_tags=quick
 @test "an export names the databases and policies of its points" {
     two_places >a
     run --separate-stderr tsm-ingest a

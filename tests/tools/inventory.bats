@@ -65,6 +65,7 @@ warned() {
     ask "$1" 'SELECT count(v) FROM m' -H 'Accept: application/csv' | grep 'incomplete shard'
 }
 
+# bats test_tags=quick
 @test "repair: a missing file stays a fault until its loss is accepted" {
     two_files
     query 'DELETE FROM m WHERE time < 10s'
@@ -83,6 +84,7 @@ warned() {
     tsm-inspect repair data
 }
 
+# bats test_tags=quick
 @test "repair: files come from a folder or a pool, and get the deletes that they have missed" {
     two_files
     query 'DELETE FROM m WHERE time < 10s'
@@ -265,6 +267,7 @@ unhealthy() {
     whole 1000
 }
 
+# bats test_tags=quick
 @test "tools go on beside a missing file, and name it" {
     two_files
     cp -a data copy
@@ -347,6 +350,7 @@ overwrite_alike() {
     wait_until warns
 }
 
+# bats test_tags=quick
 @test "a delete goes on beside lost tombstones, and is applied when they are back" {
     two_files
     query 'DELETE FROM m WHERE time < 100s'

@@ -38,6 +38,7 @@ n,h=b w=50 2024-02-06
 END
 }
 
+# bats test_tags=quick
 @test "fill(carry) continues the last point, wherever the range begins" {
     put <<END
 m v=9 2024-02-01 08:00
@@ -48,6 +49,7 @@ END
     gives "$query AND time >= '2024-02-03' $by fill(carry)" 2024-02-03,1,1,0
 }
 
+# bats test_tags=quick
 @test "a month over a subquery has its first day, and nothing from before the range" {
     hourly
     local days='(SELECT difference(max(v)) AS d FROM m GROUP BY time(1d))'
@@ -91,6 +93,7 @@ END
         $zone" 2024-02-01T00:00:00+09:00,1
 }
 
+# bats test_tags=quick
 @test "a condition on a tag reaches the sides of a join" {
     two_hosts
     local query="SELECT a.sum, b.sum FROM (SELECT sum(v) FROM m GROUP BY time(1mo)) AS a

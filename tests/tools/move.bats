@@ -116,6 +116,7 @@ drop_first_shard() {
     run ! grep -q error body
 }
 
+# bats test_tags=quick
 @test "types, names and shard bounds stay, and subscribers see nothing" {
     twins
     both ',x=left x=1,v=1.5 1' " v=\"a \\\"text\\\"\" $WEEK" ",a\\ b=c\\,d v=true $((2 * WEEK))" \
@@ -206,6 +207,7 @@ drop_first_shard() {
     holds 2 m 1
 }
 
+# bats test_tags=quick
 @test "writes and deletes during a move act on both sides in order" {
     twins
     fill

@@ -4,10 +4,6 @@
 
 load s3/store
 
-setup_file() {
-    install_store
-}
-
 setup() {
     prepare
     elsewhere=

@@ -61,6 +61,7 @@ write() {
 
 select_all='SELECT * FROM m'
 
+# bats test_tags=quick
 @test "what was written is answered at once, after a stop by the other tools, and after another start" {
     start_daemon
     [[ $(query 'CREATE DATABASE db') == '{"results":[{"statement_id":0}]}' ]]
@@ -81,6 +82,7 @@ select_all='SELECT * FROM m'
     stop_daemon
 }
 
+# bats test_tags=quick
 @test "after a clean stop influxd opens the directory, and gives the same answer" {
     command -v influxd >/dev/null || skip "no influxd"
     start_daemon
@@ -118,6 +120,7 @@ END
     stop_daemon
 }
 
+# bats test_tags=quick
 @test "killed: other tools refuse the directory until its log is flushed, and nothing is lost" {
     start_daemon
     query 'CREATE DATABASE db' >answer
@@ -149,6 +152,7 @@ END
     tsm-inspect diff -q -b db empty "$url" | sort | diff points -
 }
 
+# bats test_tags=quick
 @test "tsm-inspect has all that was acknowledged, or says why not" {
     start_daemon
     query 'CREATE DATABASE db' >answer
@@ -294,6 +298,7 @@ last_segment() {
     find data/raft -name 'segment-*' | sort | tail -n 1
 }
 
+# bats test_tags=quick
 @test "an entry that was cut by a kill is left out, and what comes before it is there" {
     start_daemon
     query 'CREATE DATABASE db' >answer

@@ -154,6 +154,7 @@ hold_drop() {
     wait_until test ! -e node0/data/x/autogen/1
 }
 
+# bats test_tags=quick
 @test "a rejected type stays rejected, although a delete has freed the field since" {
     for grouped in '' 1; do
         rm -rf node0

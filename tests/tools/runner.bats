@@ -5,8 +5,9 @@
 setup() {
     cd "$BATS_TEST_TMPDIR" || exit 1
     mkdir -p tests/interop unit
-    cp "$BATS_TEST_DIRNAME/../run.sh" tests
+    cp "$BATS_TEST_DIRNAME"/../{run,programs}.sh tests
     export BUILD=$PWD
+    unset TEST_JOBS
 }
 
 # program FILE STATUS OUTPUT
@@ -67,9 +68,117 @@ program() {
     sed -i '$i seq 100; seq 200 300 >&2' tests/interop/a.test
     program tests/interop/b.test 0 '1..1\nok 1 b'
     TEST_JOBS=1 run bash tests/run.sh interop
+    [[ $output == *'[1/2] interop/a.test '*'[2/2] interop/b.test '* ]]
     again=${output#*interop/b.test}
     [[ $again == *interop/a.test*'# seed 7'*'# the cause'*$'\n100\n'*300$'\n1 passed, 1 failed, 0 skipped' ]]
     [ "$(wc -l <<<"$again")" -le 45 ]
+}
+
+# script NAME COMMANDS: a test program that passes if the commands do.
+script() {
+    printf '#!/bin/bash -e\n%s\necho 1..1; echo ok 1\n' "$2" >"tests/interop/$1.test"
+    chmod +x "tests/interop/$1.test"
+}
+
+# one_cpu IDLE: the runner sees one CPU, whose idle time is this arithmetic expression.
+one_cpu() {
+    export OMP_NUM_THREADS=1 # for nproc
+    sed -i "s|</proc/stat|<<<\"cpu 0 0 0 \$(($1)) 0 0\"|" tests/run.sh
+}
+
+@test "the longest program starts first, and a busy CPU gets no second one" {
+    one_cpu 0
+    script a 'echo a >>order'
+    script b 'sleep 0.8; echo b >>order'
+    script c 'echo c >>order'
+    printf 'interop/%s.test %s 1\n' a 1.5 b 30 c 4 >tests/times.txt
+    bash tests/run.sh interop
+    [ "$(paste -sd ' ' order)" = 'b c a' ]
+}
+
+@test "an idle CPU gets more programs" {
+    one_cpu 'SECONDS * 100'
+    for name in a b; do
+        script $name "touch $name; timeout 60 sh -c 'until ls a b; do sleep 0.05; done'"
+    done
+    bash tests/run.sh interop
+}
+
+@test "wall and CPU time are recorded, and those of other programs stay" {
+    script waits 'sleep 0.5'
+    script works "python3 -c 'import time"$'\n'"while time.process_time() < 0.3: pass'"
+    printf '%s 0.0 0.0\n' interop/waits.test other >times.txt
+    bash tests/run.sh interop
+    [ "$(awk '/waits/ && $2 >= 0.5 && $3 < 0.3 || /works/ && $3 >= 0.3 || /other/' times.txt)" = \
+        "$(<times.txt)" ]
+    [ "$(wc -l <times.txt)" -eq 3 ]
+}
+
+@test "a runner that is terminated ends its programs, and starts no more" {
+    mkfifo started
+    script a "echo \$\$ >started; exec sleep 60"
+    script b 'touch b'
+    TEST_JOBS=1 bash tests/run.sh interop 3>&- &
+    pid=$(<started)
+    kill $!
+    wait $! || status=$?
+    [[ $status -eq 143 && ! -e /proc/$pid && ! -e b ]]
+}
+
+@test "the parts of a file are programs, and together run each test once" {
+    mkdir tests/tools
+    script a "# Parts: x y"$'\n'"echo \$1 >>ran"
+    { echo "# bats test_tags=quick" && printf '@test %s { echo %s >>ran; }\n' q q s s; } >tests/tools/b.bats
+    PATH=${PATH#"$BATS_LIBEXEC:"} # which has an inner program named bats
+    bash tests/run.sh interop/a.test:y tools/b.bats:quick
+    [ "$(sort ran | paste -sd ' ')" = 'q y' ]
+    rm ran
+    bash tests/run.sh interop/a.test interop tools/b.bats tools/b.bats:slow
+    [ "$(sort ran | paste -sd ' ')" = 'q s x y' ]
+    run bash tests/run.sh interop/a.test:z
+    [ "$status" -eq 2 ]
+}
+
+@test "each test program is in exactly one tier" {
+    cd "$BATS_TEST_DIRNAME/.."
+    diff <({ bash programs.sh quick && bash programs.sh slow; } | sort) <(bash programs.sh all | sort)
+    diff <(bash programs.sh all | grep -oE '.*\.test|^tools.*\.bats' | sort -u) \
+        <(printf '%s\n' {interop,page}/*.test tools/*.bats | sort)
+}
+
+@test "CI adds up its steps, and a step that fails without a count is a failure" {
+    mkdir .ci bin
+    cp "$BATS_TEST_DIRNAME/../../.ci/run" .ci
+    program bin/make 0 '5 passed, 0 failed, 1 skipped'
+    PATH=$PWD/bin:$PATH run bash .ci/run
+    [[ $status -eq 0 && ${lines[-1]} == '15 passed, 0 failed, 3 skipped' ]]
+    sed -i "2i [ \$1 != test ] || exit 2" bin/make
+    PATH=$PWD/bin:$PATH run bash .ci/run
+    [[ $status -eq 1 && ${lines[-1]} == '10 passed, 1 failed, 2 skipped' ]]
+}
+
+# linter_runs COUNT [OPTION]: after one more request, the linter has run so often.
+linter_runs() {
+    bash "$BATS_TEST_DIRNAME/../lint_cache.sh" a.c sh -c 'echo >>runs; ! grep fault a.c' "${@:2}" &&
+        [ "$(wc -l <runs)" -eq "$1" ]
+}
+
+@test "lint's cache knows the file, all headers, options and settings, and keeps no finding" {
+    export XDG_CACHE_HOME=$PWD/cache LINT_SETTINGS=1 LINT_CPPFLAGS=$'-isystem\nunit'
+    echo '#include "a.h"' >a.c
+    echo '#include <b.h>' >a.h
+    touch unit/b.h
+    linter_runs 1
+    linter_runs 1
+    echo '/* NOLINT */' >>unit/b.h
+    linter_runs 2
+    linter_runs 3 option
+    LINT_SETTINGS=2 linter_runs 4
+    echo fault >>a.c
+    for count in 5 6; do
+        run linter_runs $count
+        [[ $status -eq 1 && $output == fault ]]
+    done
 }
 
 # reported WORDS: faulty.c fails a program that ignores its exit status, with these words.

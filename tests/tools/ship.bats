@@ -7,10 +7,6 @@ load both_ways
 
 load s3/store
 
-setup_file() {
-    install_store
-}
-
 setup() {
     prepare
 }
@@ -77,6 +73,7 @@ whole_life() {
     [ -z "$("$pool" --list)" ]
 }
 
+# bats test_tags=quick
 @test "a folder: backups are made, listed, restored and forgotten" {
     whole_life folder
     [ "$(find pool -type f)" = 'pool/~id' ]
@@ -88,6 +85,7 @@ whole_life() {
     [ "$(objects)" = '/plant/~id' ]
 }
 
+# bats test_tags=quick
 @test "a folder that is not there is not made: the disk may not be mounted" {
     rows 0 10
     run -1 tsm-ship --to "file://$PWD/nosuch" -d data --backup a

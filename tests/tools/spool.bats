@@ -58,6 +58,7 @@ move_unseen() {
     stop 1
 }
 
+# bats test_tags=quick
 @test "a spool is sent after a restart, without any client" {
     spooled
     stop 2 KILL
@@ -175,6 +176,7 @@ move_unseen() {
     holds 0 k '0 2'
 }
 
+# bats test_tags=quick
 @test "spooled points are for the policy that their name, or the default, meant on acceptance" {
     spooled
     must 2 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1'

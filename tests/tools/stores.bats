@@ -37,6 +37,7 @@ same() {
     [ "$status" -eq 0 ]
 }
 
+# bats test_tags=quick
 @test "a store takes objects, gives them back whole and in parts, and forgets them" {
     start 0
     u=$(url 0)/objects
@@ -65,6 +66,7 @@ same() {
     [ -z "$(find s0/objects s0/incoming -mindepth 1)" ]
 }
 
+# bats test_tags=quick
 @test "a store with a key serves nobody else" {
     head -c 40 /dev/urandom | base64 -w 0 >key
     start 0 --cluster-key key

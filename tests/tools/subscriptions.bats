@@ -208,6 +208,7 @@ leader() {
     wait_until got 3 1 3 5
 }
 
+# bats test_tags=quick
 @test "a repeated write is sent once, and a restart sends nothing again" {
     three
     sink 3

@@ -2,7 +2,7 @@
  * A whole group in simulated trouble, or two of them with two proxies in front (CLUSTER=1). Prints
  * TAP. An argument names one part: groups, clusters, disks or sabotage.
  *
- * SEED, RUNS, MEMBERS: other runs than those of `make test`; a run that fails prints the command
+ * SEED, RUNS, MEMBERS: other runs than those of `make test-all`; a failed run prints the command
  * that repeats it. TALK=1: the members print what they tell the administrator, and how they are.
  * SABOTAGE: a number of enum sabotage. DAMAGE=1: files are damaged, and disks rolled back.
  */

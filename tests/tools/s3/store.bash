@@ -3,14 +3,9 @@
 # shellcheck disable=SC2034,SC2154 # the tests use http; bats sets stderr
 load ../lib/testbed
 
-# MinIO is the one that is installed, or comes from conda-forge once per build, where there is micromamba.
-install_store() {
-    bash "$root/tests/find_tool.sh" minio minio-server >/dev/null || true
-}
-
 prepare() {
     enter_test
-    PATH=$PATH:$BUILD/minio/bin
+    real_home=${real_home:-$HOME}
     unset AWS_PROFILE AWS_SESSION_TOKEN AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL
     export HOME=$PWD AWS_ACCESS_KEY_ID=plantkey AWS_SECRET_ACCESS_KEY=plantsecret
     read -r port relay http < <(free_ports 3)
@@ -28,11 +23,14 @@ make_bucket() {
     acknowledged "$(store_request '' -X PUT -o /dev/null -w '%{http_code}')" 200
 }
 
+# MinIO is the one that is installed, or comes from conda-forge at its first use in a build.
 start_store() {
-    command -v minio >/dev/null || skip "there is no MinIO, and no micromamba to install it"
+    local minio
+    minio=$(HOME=$real_home bash "$root/tests/find_tool.sh" minio minio-server) ||
+        skip "there is no MinIO, and no micromamba to install it"
     mkdir -p objects
     MINIO_ROOT_USER=plantkey MINIO_ROOT_PASSWORD=plantsecret MINIO_BROWSER=off \
-        minio server --quiet --address "127.0.0.1:$port" objects >store.log 2>&1 3>&- &
+        "$minio" server --quiet --address "127.0.0.1:$port" objects >store.log 2>&1 3>&- &
     pids+=($!)
     wait_until curl -sf -o /dev/null "http://127.0.0.1:$port/minio/health/ready"
     retry make_bucket
