@@ -1,5 +1,5 @@
-/* tests/unit/test_backup_quirks.c: backups and folder pools on poor file systems, and with few
- * descriptors. */
+/* tests/unit/test_backup_quirks.c: backups and folder pools on poor file systems, with few
+ * descriptors, and of sources that change. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "backup/cluster.h"
 #include "backup/folder.h"
 #include "backup/layout.h"
 #include "backup/nested.h"
@@ -19,6 +20,7 @@
 #include "net/backup/shard_archive.h"
 #include "quirk_fs.h"
 #include "shard_maker.h"
+#include "store/disk/evict.h"
 #include "temp_dir.h"
 
 #define FIRST "000000001-000000001.tsm"
@@ -281,6 +283,168 @@ static void without_links_no_other_file_is_taken(void **state)
     assert_false(tsm_layout_has(&q.fs, saved, "backup"));
 }
 
+/* ---- a source that changes ---- */
+
+#define SHARD "data/db/autogen/1/"
+#define SECOND "000000002-000000001.tsm"
+#define TOMBSTONE "000000001-000000001.tombstone"
+
+static void (*overtake)(void);
+
+static int open_late(void *ctx, const char *path, int flags, mode_t mode)
+{
+    if (overtake && strstr(path, SHARD FIRST)) {
+        overtake();
+        overtake = NULL;
+    }
+    return tsm_fs_posix.open(ctx, path, flags, mode);
+}
+
+/* The change comes when the shard has been listed, and its first file is opened. */
+static void back_up_during(void (*change)(void))
+{
+    struct tsm_fs fs = tsm_fs_posix;
+    struct tsm_manifest m = {0};
+    struct tsm_backup_run r = {.content.opt.fs = &fs, .from = source, .to = saved};
+    fs.open = open_late;
+    overtake = change;
+    OK(tsm_pin_directory(&fs, source, true, &m, &err));
+    assert_true(overtake == NULL);
+    OK(tsm_backup_take(&r, &m, &err));
+    tsm_manifest_release(&m);
+}
+
+static void assert_restored(const char *name)
+{
+    struct tsm_buf want = {0}, got = {0};
+    OK(tsm_fs_read_file(&tsm_fs_posix, TEXT("%s/%s", source, name), 1 << 20, &want, &err));
+    OK(tsm_fs_read_file(&tsm_fs_posix, TEXT("%s/%s", restored, name), 1 << 20, &got, &err));
+    assert_true(tsm_str_eq(tsm_buf_view(&want), tsm_buf_view(&got)));
+    tsm_buf_release(&want);
+    tsm_buf_release(&got);
+}
+
+static void delete_and_flush(void)
+{
+    make_tombstone(source, SHARD FIRST, "m#!~#v", 1, 1);
+    put_file(source, SHARD SECOND, 4);
+}
+
+static void files_that_come_after_the_listing_are_saved(void **state)
+{
+    (void)state;
+    add_database("db");
+    back_up_during(delete_and_flush);
+    check_restore(3);
+    assert_restored(SHARD TOMBSTONE);
+    assert_restored(SHARD SECOND);
+}
+
+static void drop_database(void)
+{
+    struct tsm_meta m;
+    OK(tsm_meta_load(&tsm_fs_posix, source, &m, &err));
+    OK(tsm_meta_drop_database(&m, TSM_STR("dropped")));
+    OK(tsm_meta_save(&tsm_fs_posix, source, &m, &err));
+    tsm_meta_release(&m);
+}
+
+static void a_database_that_is_dropped_meanwhile_is_left_out(void **state)
+{
+    (void)state;
+    add_database("db");
+    add_database("dropped");
+    back_up_during(drop_database);
+    check_restore(1);
+    assert_restored(SHARD FIRST);
+    assert_false(tsm_layout_has(&q.fs, restored, "data/dropped"));
+}
+
+/* A killed eviction leaves both. The pool is not needed then. */
+static void a_file_beside_its_tail_is_saved_once(void **state)
+{
+    struct tsm_reader *r;
+    (void)state;
+    const char *folder = add_database("db");
+    OK(tsm_reader_open_bare(&tsm_fs_posix, TEXT("%s/" FIRST, folder), &r, &err));
+    struct tsm_tail t = {.object = {.pool = tsm_str_of(TEXT("file://%s/none", temp_dir)),
+                                    .name = TSM_STR("object"),
+                                    .size = r->size,
+                                    .digest = tsm_map_digest(&r->map)},
+                         .from = r->blocks_end};
+    struct tsm_str bytes = tsm_str((const char *)r->map.data + t.from, r->size - t.from);
+    OK(tsm_evict_write_tail(&tsm_fs_posix, r->path, &t, bytes, &err));
+    tsm_reader_close(r);
+    back_up(0, 0);
+    check_restore(1);
+    assert_restored(SHARD FIRST);
+}
+
+/* ---- clusters ---- */
+
+/* The source is the only group, and b->meta is the cluster's catalog. */
+static void back_up_cluster(struct tsm_cluster_backup *b)
+{
+    struct tsm_manifest m = {0};
+    OK(tsm_cluster_backup_begin(b, false, &err));
+    struct tsm_cluster_part *p = tsm_cluster_backup_add(b, 1, 1);
+    struct tsm_backup_run r = {
+        .content.opt.fs = b->fs, .from = source, .to = p->folder, .staged = true};
+    OK(tsm_pin_directory(b->fs, source, true, &m, &err));
+    OK(tsm_backup_take(&r, &m, &err));
+    p->seal = r.seal;
+    OK(tsm_cluster_backup_commit(b, &err));
+    tsm_manifest_release(&m);
+    tsm_cluster_backup_release(b);
+}
+
+static void restore_cluster(void)
+{
+    struct tsm_cluster_backup b = {.fs = &tsm_fs_posix, .dir = saved};
+    struct tsm_backup_run r = {.content.opt.fs = b.fs, .to = restored};
+    OK(tsm_cluster_backup_open(&b, &err));
+    OK(tsm_cluster_backup_restore(&b, b.parts, &r, &err));
+    tsm_cluster_backup_release(&b);
+}
+
+static void a_restore_applies_the_drops_that_a_group_had_missed(void **state)
+{
+    struct tsm_cluster_backup b = {.fs = &tsm_fs_posix, .dir = saved};
+    (void)state;
+    add_database("db");
+    add_database("again");
+    add_database("policy");
+    add_database("dropped");
+    OK(tsm_meta_load(b.fs, source, &b.meta, &err));
+    struct tsm_database *dbs = b.meta.databases;
+    for (size_t i = 0; i < b.meta.ndatabases; i++)
+        dbs[i].created = dbs[i].rps->created = 1;
+    OK(tsm_meta_save(b.fs, source, &b.meta, &err));
+    dbs[1].created = dbs[2].rps->created = 2; /* These were dropped and created again. */
+    OK(tsm_meta_drop_database(&b.meta, TSM_STR("dropped")));
+    back_up_cluster(&b);
+    restore_cluster();
+    assert_restored(SHARD FIRST);
+    assert_false(tsm_layout_has(&q.fs, restored, "data/again/autogen/2"));
+    assert_false(tsm_layout_has(&q.fs, restored, "data/policy/autogen/3"));
+    assert_false(tsm_layout_has(&q.fs, restored, "data/dropped"));
+}
+
+static void another_cluster_does_not_replace_a_backup(void **state)
+{
+    struct tsm_cluster_backup b = {.fs = &tsm_fs_posix, .dir = saved}, other = b;
+    (void)state;
+    add_database("db");
+    OK(tsm_meta_load(b.fs, source, &b.meta, &err));
+    other.meta.map.cluster = b.meta.map.cluster + 1;
+    back_up_cluster(&b);
+    assert_int_equal(tsm_cluster_backup_begin(&other, false, &err), TSM_EEXISTS);
+    assert_non_null(strstr(err.msg, "another cluster"));
+    tsm_cluster_backup_release(&other);
+    restore_cluster();
+    assert_restored(SHARD FIRST);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -295,6 +459,11 @@ int main(void)
         TEST(since_includes_in_doubt),
         TEST(links_keep_the_files_of_the_moment),
         TEST(without_links_no_other_file_is_taken),
+        TEST(files_that_come_after_the_listing_are_saved),
+        TEST(a_database_that_is_dropped_meanwhile_is_left_out),
+        TEST(a_file_beside_its_tail_is_saved_once),
+        TEST(a_restore_applies_the_drops_that_a_group_had_missed),
+        TEST(another_cluster_does_not_replace_a_backup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

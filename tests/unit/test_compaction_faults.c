@@ -430,6 +430,63 @@ static void a_disk_that_lies_is_found_out(void **state)
     assert_files(temp_dir, &before);
 }
 
+/* ---- a move that is overtaken between its check and its lock ---- */
+
+#define MOVED "500000002-000000001"
+#define TARGET "000000003-000000001"
+
+static void (*overtake)(void);
+
+static int lock_late(void *ctx, int fd, bool wait)
+{
+    if (overtake) {
+        overtake();
+        overtake = NULL;
+        tsm_buf_release(&want);
+        read_content(temp_dir, &want);
+    }
+    return tsm_fs_posix.lock(ctx, fd, wait);
+}
+
+static int move_after(void (*change)(void))
+{
+    struct tsm_fs fs = tsm_fs_posix;
+    struct tsm_file_name in = {TSM_FIRST_LATE_GENERATION + 1, 1};
+    struct tsm_compaction c = {
+        .action = TSM_COMPACTION_MOVE, .inputs = &in, .ninputs = 1, .output = {3, 1}};
+    struct tsm_compaction_run run = {.fs = &fs, .dir = temp_dir, .jobs = 1, .memory = 1 << 20};
+    make_values("000000004-000000001", 50000, 10, 10, 0); /* A move only fills a gap. */
+    make_values(MOVED, 30000, 10, 10, 0);
+    fs.lock = lock_late;
+    overtake = change;
+    int rc = tsm_compaction_execute(&run, &c, NULL);
+    assert_true(overtake == NULL);
+    assert_content(temp_dir, &want);
+    return rc;
+}
+
+static void delete_from_input(void)
+{
+    make_tombstone(temp_dir, MOVED ".tsm", K, 30000, 30020);
+}
+
+static void a_move_leaves_no_new_delete_behind(void **state)
+{
+    (void)state;
+    assert_int_equal(move_after(delete_from_input), TSM_ENOTFOUND);
+}
+
+static void take_target(void)
+{
+    make_values(TARGET, 40000, 10, 10, 0);
+}
+
+static void a_move_overwrites_no_new_file(void **state)
+{
+    (void)state;
+    assert_int_equal(move_after(take_target), TSM_EEXISTS);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_shard, remove_shard)
@@ -445,6 +502,8 @@ int main(void)
         TEST(unfinished_outputs_are_removed),
         TEST(tombstones_without_a_file_are_removed),
         TEST(a_disk_that_lies_is_found_out),
+        TEST(a_move_leaves_no_new_delete_behind),
+        TEST(a_move_overwrites_no_new_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

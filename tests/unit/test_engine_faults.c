@@ -318,6 +318,33 @@ static void test_full_disk_leaves_nothing(void **state)
     assert_int_equal(count_files("data/db/autogen/1", ".tsm"), 1);
 }
 
+/* ---- a daemon's start ---- */
+
+static int list_all_but_the_policy(void *ctx, const char *path,
+                                   int (*each)(void *arg, const char *name), void *arg)
+{
+    const char *rest = strstr(path, "/wal/");
+    return rest && strcmp(rest, "/wal/db/autogen") == 0 ? -EIO
+                                                        : tsm_fs_posix.list(ctx, path, each, arg);
+}
+
+static void test_logs_are_found_without_a_listing(void **state)
+{
+    (void)state;
+    struct tsm_fs fs = tsm_fs_posix;
+    struct tsm_engine_options opt = engine_options();
+    struct tsm_engine *e;
+    struct tsm_err err;
+    make_log();
+    fs.list = list_all_but_the_policy;
+    opt.database = TSM_STR("");
+    if (tsm_engine_open(&fs, &opt, &e, &err) != TSM_OK)
+        fail_msg("%s", err.msg);
+    tsm_engine_close(e);
+    assert_int_equal(count_files("wal/db/autogen/1", ".wal"), 0);
+    check_grid();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -331,6 +358,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_disk_fails_while_a_log_is_taken, make_temp,
                                         remove_temp),
         cmocka_unit_test_setup_teardown(test_full_disk_leaves_nothing, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_logs_are_found_without_a_listing, make_temp,
+                                        remove_temp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

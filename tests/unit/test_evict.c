@@ -177,6 +177,28 @@ static void without_a_note_the_operator_orders_files_that_overlap(void **state)
     }
 }
 
+/* influxd removes the tombstone file of a tail, and later begins another one of that name. */
+static void noted_deletes_join_those_of_a_new_tombstone_file(void **state)
+{
+    const char *const path = SHARD "/000000001-000000001.tsm";
+    struct tsm_reader *r;
+    (void)state;
+    assert_int_equal(tsm_fs_make_dirs(fs, in_temp(SHARD), NULL), TSM_OK);
+    make_evicted(path, 20);
+    make_tombstone(temp_dir, path, KEY, 20, 30);
+    assert_int_equal(tsm_evict_settle(fs, in_temp(SHARD), "test", NULL), TSM_OK);
+    assert_int_equal(tsm_fs_remove(fs, in_temp(SHARD "/000000001-000000001.tombstone"), NULL),
+                     TSM_OK);
+    make_tombstone(temp_dir, path, KEY, 25, 40);
+    touch(SHARD "/fields.idx");
+    assert_int_equal(tsm_evict_settle(fs, in_temp(SHARD), "test", NULL), TSM_OK);
+    assert_int_equal(tsm_reader_open(fs, in_temp(path), &r, NULL), TSM_OK);
+    assert_int_equal(r->tombstones.n, 1);
+    assert_int_equal(r->tombstones.items[0].tmin, 20);
+    assert_int_equal(r->tombstones.items[0].tmax, 40);
+    tsm_reader_close(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -186,6 +208,8 @@ int main(void)
                                         remove_temp),
         cmocka_unit_test_setup_teardown(without_a_note_the_operator_orders_files_that_overlap,
                                         make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(noted_deletes_join_those_of_a_new_tombstone_file, make_temp,
+                                        remove_temp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* A repeated transfer of a file that has no digest, and always the same name, size and time. */
+/* A repeated transfer of a file that always has the same name, size and time. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +11,7 @@
 #include "cluster/transfer/install.h"
 #include "quirk_fs.h"
 #include "shard_maker.h"
+#include "store/disk/inventory.h"
 #include "temp_dir.h"
 #include "base/banned.h"
 
@@ -24,6 +25,7 @@ static struct tsm_copies *copies;
 static struct tsm_buf answer;
 static bool old_sender;
 static int files_sent;
+static enum mishap { NONE, CUT, CHANGED } mishap; /* of each file on its way */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker's names */
 __typeof__(tsm_raft_ask) __wrap_tsm_raft_ask;
@@ -58,10 +60,15 @@ int __wrap_tsm_raft_ask(struct tsm_raft_node *n, struct tsm_str question, tsm_ra
     (void)n;
     if (old_sender && tsm_question_parse(question, "copy-digest", numbers, 2))
         return TSM_ENOTFOUND;
-    files_sent += tsm_question_parse(question, "file", numbers, 3);
+    bool is_file = tsm_question_parse(question, "file", numbers, 3);
+    files_sent += is_file;
     assert_true(tsm_str_eq(question, TSM_STR("copy"))
                     ? tsm_copies_make(copies, &meta, &applied, 0, NULL)
                     : tsm_copies_answer(copies, question, may_keep, NULL, NULL));
+    if (is_file && mishap == CUT)
+        answer.len--;
+    if (is_file && mishap == CHANGED)
+        answer.data[answer.len / 2] ^= 1;
     int rc = answer.len ? take(ctx, answer.data, answer.len, err) : TSM_OK;
     tsm_buf_release(&answer);
     return rc;
@@ -124,11 +131,45 @@ static void a_damaged_file_does_not_replace_an_intact_one(void **state)
     assert_int_equal(transfer(), 1);
 }
 
+static void check_refused_and_sent_again(enum mishap what)
+{
+    char *list = tsm_incoming_path(in_temp("to"), "list");
+    OK(tsm_fs_remove_tree(&disk.fs, in_temp("to"), NULL));
+    mishap = what;
+    assert_int_equal(transfer(), -1);
+    assert_int_equal(files_sent, 1);
+    assert_false(tsm_fs_exists(&disk.fs, list));
+    mishap = NONE;
+    assert_int_equal(transfer(), 1);
+    assert_true(tsm_fs_exists(&disk.fs, list));
+    tsm_free(list);
+}
+
+static void a_file_that_arrives_cut_is_not_kept(void **state)
+{
+    (void)state;
+    make(3);
+    check_refused_and_sent_again(CUT);
+}
+
+/* This test comes last, because the inventory gives the file a digest. */
+static void a_listed_file_that_arrives_changed_is_not_kept(void **state)
+{
+    struct tsm_listed_file f = {.name = strrchr(NAME, '/') + 1};
+    (void)state;
+    make(4);
+    OK(tsm_inventory_measure(&disk.fs, in_temp(NAME), &f, NULL));
+    OK(tsm_inventory_replace(&disk.fs, in_temp(SHARD), "transfer", &f, 1, NULL));
+    check_refused_and_sent_again(CHANGED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_digest_saves_the_transfer_of_a_large_file),
         cmocka_unit_test(a_damaged_file_does_not_replace_an_intact_one),
+        cmocka_unit_test(a_file_that_arrives_cut_is_not_kept),
+        cmocka_unit_test(a_listed_file_that_arrives_changed_is_not_kept),
     };
     return cmocka_run_group_tests(tests, make_sender, remove_sender);
 }

@@ -343,6 +343,48 @@ static void the_power_goes_while_it_is_taken_over(void **state)
     tsm_free((char *)first.members.p);
 }
 
+/* ---- salvage ---- */
+
+#define DAMAGED "whole/0000000000000044-0000000000000053"
+
+struct salvaged {
+    uint64_t next, lost;
+    bool named;
+};
+
+static void on_damage(void *ctx, const char *message)
+{
+    struct salvaged *s = ctx;
+    s->named |= strstr(message, DAMAGED) != NULL;
+}
+
+static void on_salvaged(void *ctx, const struct tsm_raft_log_entry *e)
+{
+    struct salvaged *s = ctx;
+    uint64_t number = tsm_get_be64(e->p + 8);
+    assert_in_range(number, s->next, ENTRIES - 1);
+    s->lost += number - s->next;
+    s->next = number + 1;
+}
+
+static void a_salvage_loses_only_the_damaged_batch(void **state)
+{
+    struct salvaged got = {0};
+    struct tsm_raft_salvage s;
+    (void)state;
+    unpack("whole");
+    apply(&(struct damage){.change = flip_middle}, in_temp(DAMAGED));
+    struct tsm_raft_log_options opt = {
+        .fs = &tsm_fs_posix, .dir = in_temp("whole"), .damaged = on_damage, .ctx = &got};
+    assert_int_equal(tsm_raft_salvage_open(&opt, &s, NULL), TSM_OK);
+    assert_true(s.lossy && got.named);
+    got.next = tsm_get_be64((const uint8_t *)s.checkpoint.p);
+    assert_int_equal(tsm_raft_salvage_entries(&s, on_salvaged, &got, NULL), TSM_OK);
+    assert_int_equal(got.next, ENTRIES);
+    assert_int_equal(got.lost, 2);
+    tsm_raft_salvage_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -352,6 +394,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_kill_while_a_segment_is_closed, setup_raft,
                                         teardown_raft),
         cmocka_unit_test_setup_teardown(files_of_another_log, setup_raft, teardown_raft),
+        cmocka_unit_test_setup_teardown(a_salvage_loses_only_the_damaged_batch, setup_raft,
+                                        teardown_raft),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -529,6 +529,52 @@ static void a_checkpoint_of_others_keeps_the_entries_that_follow_it(void **state
     }
 }
 
+/* The entries were sound at the start. Nobody may apply or send them as they are now. */
+static void damage_under_an_open_log_is_not_read(void **state)
+{
+    struct model m;
+    struct tsm_names names = {0};
+    struct tsm_buf bytes = {0};
+    struct tsm_raft_run run = {0};
+    const struct tsm_raft_log_entry e = {2, 1, TSM_RAFT_COMMAND, (const uint8_t *)"DROP", 4};
+    size_t refused = 0;
+    (void)state;
+    begin(&m, 1);
+    const struct tsm_fs *fs = power_disk_fs(m.disk);
+    assert_int_equal(tsm_raft_log_append(m.log, &e, 1, NULL), TSM_OK);
+    assert_int_equal(tsm_fs_list(fs, DIR, &names, NULL), TSM_OK);
+    char *path = tsm_raft_path(DIR, names.names[names.n - 1]);
+    assert_int_equal(tsm_fs_read_file(fs, path, 1 << 20, &bytes, NULL), TSM_OK);
+    int fd = fs->open(fs->ctx, path, O_RDWR, 0);
+    while (bytes.len && !bytes.data[bytes.len - 1])
+        bytes.len--;
+    for (size_t at = 0; at < bytes.len; at++) {
+        struct tsm_err err;
+        uint8_t flipped = bytes.data[at] ^ 1;
+        assert_int_equal(fs->pwrite(fs->ctx, fd, &flipped, 1, (off_t)at), 1);
+        int rc = tsm_raft_log_read(m.log, e.index, SEGMENT, &run, &err);
+        if (rc == TSM_OK) {
+            const struct tsm_raft_log_entry *got = run.entries;
+            assert_true(run.n == 1 && got->index == e.index && got->term == e.term);
+            assert_true(got->type == e.type && got->len == e.len);
+            assert_memory_equal(got->p, e.p, e.len);
+        } else {
+            assert_int_equal(rc, TSM_ECORRUPT);
+            assert_non_null(strstr(err.msg, path));
+            refused++;
+        }
+        assert_int_equal(fs->pwrite(fs->ctx, fd, bytes.data + at, 1, (off_t)at), 1);
+    }
+    assert_true(refused > e.len);
+    assert_int_equal(tsm_raft_log_read(m.log, e.index, SEGMENT, &run, NULL), TSM_OK);
+    fs->close(fs->ctx, fd);
+    tsm_free(path);
+    tsm_raft_run_release(&run);
+    tsm_buf_release(&bytes);
+    tsm_names_release(&names);
+    end(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -541,6 +587,7 @@ int main(void)
         cmocka_unit_test(damage_is_named),
         cmocka_unit_test(a_checkpoint_of_others_replaces_the_log),
         cmocka_unit_test(a_checkpoint_of_others_keeps_the_entries_that_follow_it),
+        cmocka_unit_test(damage_under_an_open_log_is_not_read),
     };
     return cmocka_run_group_tests_name("raft_log", tests, NULL, NULL);
 }
