@@ -22,7 +22,7 @@ quick() {
     quick_units
     programs tools/{query,inspect,compact,wal,csv,readme}.bats
     programs tools | grep ':quick$'
-    programs interop/{admin,graphite,ingest,inlets,inspect,releases,telegraf,way_back}.test \
+    programs interop/{admin,graphite,ingest,inlets,inspect,releases,way_back}.test \
         interop/differential.test:{http-dense,aged-dense,split,servers}
 }
 

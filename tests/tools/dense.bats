@@ -456,7 +456,6 @@ uneven() {
 }
 
 @test "times that fields share cost few more requests to a bucket than TSM needs" {
-    install_store
     start_store
     python3 "$root/tests/tools/s3/distance.py" "$relay" "$port" 0 >relay.log 2>&1 3>&- &
     pids+=($!)

@@ -543,7 +543,6 @@ without_example() {
 }
 
 @test "tsm-ship(1): the examples" {
-    install_store
     start_store
     alone
     local points

@@ -74,7 +74,6 @@ start_proxy() {
     [[ $output == *tsm-proxy* ]]
 }
 
-# bats test_tags=quick
 @test "TLS on both sides: the authority of the servers is known, or nobody is trusted" {
     openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=localhost -addext subjectAltName=DNS:localhost \
         -keyout key.pem -out cert.pem 2>openssl.log

@@ -463,6 +463,7 @@ last_segment() {
     stop_daemon
 }
 
+# bats test_tags=quick
 @test "a certificate that was renewed is served without a restart or a signal" {
     local name
     make_certificate() {
