@@ -119,9 +119,9 @@ run() {
         { failures "$log.out" | head -200 && tail -40 "$log.err"; } >>"$log"
     }
     {
-        flock 9 && echo >&9
+        flock 9 && echo >>"$work/printed"
         printf '[%*d/%d] ' ${#total} "$(wc -l <"$work/printed")" "$total" && cat "$log"
-    } 9>>"$work/printed"
+    } 9<"$work/list"
 }
 
 # Prints the programs by their wall time in tests/times.txt. A new one counts as ten seconds.

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/status.bats: when tsm-cluster calls a group healthy.
+# shellcheck disable=SC2154 # group.bash sets ports
 bats_require_minimum_version 1.5.0
 
 load group
