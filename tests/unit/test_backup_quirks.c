@@ -20,6 +20,7 @@
 #include "net/backup/shard_archive.h"
 #include "quirk_fs.h"
 #include "shard_maker.h"
+#include "shard_state.h"
 #include "store/disk/evict.h"
 #include "temp_dir.h"
 
@@ -445,6 +446,128 @@ static void another_cluster_does_not_replace_a_backup(void **state)
     assert_restored(SHARD FIRST);
 }
 
+/* ---- a source that has lost deletes ---- */
+
+/* The backup gets two deletes. Afterwards the source has only one of them. */
+static void back_up_and_lose_a_delete(void)
+{
+    const char *folder = add_database("db");
+    make_tombstone(folder, FIRST, "m#!~#v", 5, 5);
+    make_tombstone(folder, FIRST, "m#!~#v", 1, 1);
+    back_up(0, QUIRK_NO_LINKS);
+    OK(tsm_fs_remove(&q.fs, TEXT("%s/" TOMBSTONE, folder), &err));
+    make_tombstone(folder, FIRST, "m#!~#v", 5, 5);
+}
+
+static void renew_and_find_no_point(struct tsm_manifest *m)
+{
+    struct tsm_backup_run r = {.content.opt.fs = &q.fs, .from = source, .to = saved};
+    assert_int_equal(tsm_backup_take(&r, m, &err), TSM_ECORRUPT);
+    assert_non_null(strstr(err.msg, "damaged at the source"));
+    tsm_manifest_release(m);
+    assert_true(tsm_layout_has(&q.fs, saved, SHARD FIRST));
+    assert_content(TEXT("%s/" SHARD, saved), &(struct tsm_buf){0});
+}
+
+static void a_kept_file_keeps_its_own_tombstones(void **state)
+{
+    struct tsm_manifest m = {0};
+    (void)state;
+    back_up_and_lose_a_delete();
+    put_file(source, SHARD FIRST, 4);
+    OK(tsm_layout_adopt(&q.fs, source, &err));
+    damage_file(source, SHARD FIRST, 12);
+    OK(tsm_pin_directory(&q.fs, source, true, &m, &err));
+    renew_and_find_no_point(&m);
+}
+
+static void an_unchecked_shard_does_not_shorten_tombstones(void **state)
+{
+    struct tsm_manifest m = {0};
+    (void)state;
+    back_up_and_lose_a_delete();
+    OK(tsm_pin_directory(&q.fs, source, true, &m, &err));
+    struct tsm_backup_file shard = {
+        .db = m.files->db, .rp = m.files->rp, .shard = 1, .name = TSM_WHOLE_SHARD};
+    tsm_manifest_add(&m, &shard)->fault = TSM_FAULT_UNCHECKED;
+    tsm_manifest_sort(&m);
+    renew_and_find_no_point(&m);
+}
+
+/* ---- archives with bad members ---- */
+
+enum { TAR_BLOCK = 512 };
+
+static la_ssize_t write_tar(struct archive *a, void *ctx, const void *p, size_t n)
+{
+    (void)a;
+    tsm_buf_add(ctx, p, n);
+    return (la_ssize_t)n;
+}
+
+static la_ssize_t read_tar(struct archive *a, void *ctx, const void **p)
+{
+    struct tsm_buf *tar = ctx;
+    la_ssize_t n = (la_ssize_t)tar->len;
+    (void)a;
+    *p = tar->data;
+    tar->len = 0;
+    return n;
+}
+
+static void ignore(void *ctx, const char *name)
+{
+    (void)ctx, (void)name;
+}
+
+/* The archive has a sound member and then `name`. Only the first one may arrive. */
+static int unpack_with(const char *name, bool bad_header)
+{
+    struct tsm_archive api;
+    struct tsm_buf tar = {0};
+    struct tsm_unpacked u = {.left_out = ignore};
+    OK(tsm_archive_load(&api, &err));
+    struct archive *a = api.write_new();
+    api.write_set_format_gnutar(a);
+    assert_int_equal(api.write_open(a, &tar, NULL, write_tar, NULL), ARCHIVE_OK);
+    for (int i = 0; i < 2; i++) {
+        struct archive_entry *e = api.entry_new();
+        api.entry_set_pathname(e, i ? name : "db/autogen/1/" FIRST);
+        api.entry_set_filetype(e, AE_IFREG);
+        api.entry_set_size(e, 0);
+        assert_int_equal(api.write_header(a, e), ARCHIVE_OK);
+        api.entry_free(e);
+    }
+    api.write_free(a);
+    tar.data[TAR_BLOCK] ^= bad_header;
+    a = api.read_new();
+    api.read_support_format_tar(a);
+    assert_int_equal(api.read_open(a, &tar, NULL, read_tar, NULL), ARCHIVE_OK);
+    int rc = tsm_shard_archive_read(&q.fs, &api, a, restored, &u, &err);
+    assert_int_equal(u.files, 1);
+    assert_true(tsm_layout_has(&q.fs, restored, SHARD FIRST));
+    assert_false(tsm_layout_has(&q.fs, restored, TEXT("data/%s", name)));
+    api.read_free(a);
+    tsm_buf_release(&u.shard);
+    tsm_buf_release(&tar);
+    return rc;
+}
+
+static void members_outside_a_shard_are_left_out(void **state)
+{
+    static const char *const folders[] = {"db/rp",  "db/rp/1/more", "db//1",
+                                          "db/./1", "../rp/1",      "db/rp/.."};
+    (void)state;
+    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
+        OK(unpack_with(TEXT("%s/" SECOND, folders[i]), false));
+}
+
+static void a_damaged_header_is_not_the_end_of_an_archive(void **state)
+{
+    (void)state;
+    assert_int_equal(unpack_with("db/autogen/1/" SECOND, true), TSM_ECORRUPT);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -464,6 +587,10 @@ int main(void)
         TEST(a_file_beside_its_tail_is_saved_once),
         TEST(a_restore_applies_the_drops_that_a_group_had_missed),
         TEST(another_cluster_does_not_replace_a_backup),
+        TEST(a_kept_file_keeps_its_own_tombstones),
+        TEST(an_unchecked_shard_does_not_shorten_tombstones),
+        TEST(members_outside_a_shard_are_left_out),
+        TEST(a_damaged_header_is_not_the_end_of_an_archive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

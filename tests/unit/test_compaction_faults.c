@@ -487,6 +487,82 @@ static void a_move_overwrites_no_new_file(void **state)
     assert_int_equal(move_after(take_target), TSM_EEXISTS);
 }
 
+/* ---- an output with sound checksums and the wrong content ---- */
+
+/* This is the second of the output's two blocks. */
+static struct wrong_block {
+    int64_t times[3], tmax;
+    enum tsm_type type;
+    uint32_t summarized;
+    size_t cut_to; /* 0 leaves the block whole. */
+} wrong;
+
+static void add_block(struct tsm_writer *w, const struct wrong_block *b)
+{
+    struct tsm_values c = {0};
+    struct tsm_buf block = {0};
+    tsm_values_reset(&c, b->type, 3);
+    for (size_t i = 0; i < 3; i++)
+        tsm_values_add(&c, b->times[i], (union tsm_value){0});
+    assert_int_equal(tsm_block_encode(&block, &c, 0, 3, NULL), TSM_OK);
+    assert_int_equal(tsm_writer_block(w, TSM_STR(K), TSM_FLOAT, b->times[0], b->tmax, block.data,
+                                      b->cut_to ? b->cut_to : block.len, NULL),
+                     TSM_OK);
+    tsm_writer_summary(w, &(struct tsm_summary){.n = b->summarized});
+    tsm_buf_release(&block);
+    tsm_values_release(&c);
+}
+
+static int open_wrong_output(void *ctx, const char *path, int flags, mode_t mode)
+{
+    if (strstr(path, OUT ".tsm") && (flags & O_ACCMODE) == O_RDONLY &&
+        tsm_fs_exists(&tsm_fs_posix, path)) {
+        struct tsm_writer *w;
+        assert_int_equal(tsm_writer_open(&tsm_fs_posix, path, &w, NULL), TSM_OK);
+        add_block(w, &(struct wrong_block){{1, 2, 3}, 3, TSM_FLOAT, 3, 0});
+        add_block(w, &wrong);
+        assert_int_equal(tsm_writer_install(w, NULL), TSM_OK);
+    }
+    return tsm_fs_posix.open(ctx, path, flags, mode);
+}
+
+static void check_refused(struct wrong_block b, const char *cause)
+{
+    struct tsm_fs fs = tsm_fs_posix;
+    struct tsm_err err;
+    fs.open = open_wrong_output;
+    wrong = b;
+    assert_int_equal(compact(&fs, &err), TSM_EIO);
+    if (!strstr(err.msg, cause))
+        fail_msg("%s", err.msg);
+    assert_files(temp_dir, &before);
+}
+
+static void an_output_with_a_wrong_block_is_refused(void **state)
+{
+    (void)state;
+    check_refused((struct wrong_block){{4, 5, 6}, 6, TSM_INTEGER, 3, 0}, "of another type");
+    check_refused((struct wrong_block){{4, 5, 6}, 6, TSM_FLOAT, 3, 8}, "cannot be decoded");
+    check_refused((struct wrong_block){{4, 5, 6}, 6, TSM_FLOAT, 2, 0}, "another summary");
+    check_refused((struct wrong_block){{4, 5, 6}, 7, TSM_FLOAT, 3, 0}, "at another time");
+    check_refused((struct wrong_block){{4, 4, 6}, 6, TSM_FLOAT, 3, 0}, "cannot be decoded");
+}
+
+static void an_output_that_lacks_points_is_refused(void **state)
+{
+    (void)state;
+    check_refused((struct wrong_block){{4, 5, 6}, 6, TSM_FLOAT, 3, 0}, ": 6 values were written");
+}
+
+static void an_output_that_overlaps_another_file_is_refused(void **state)
+{
+    (void)state;
+    make_values(TARGET, 9000, 10, 10, 0);
+    release_files(&before);
+    save_files(temp_dir, &before);
+    check_refused((struct wrong_block){{4, 5, 9000}, 9000, TSM_FLOAT, 3, 0}, "overlaps one of");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_shard, remove_shard)
@@ -504,6 +580,9 @@ int main(void)
         TEST(a_disk_that_lies_is_found_out),
         TEST(a_move_leaves_no_new_delete_behind),
         TEST(a_move_overwrites_no_new_file),
+        TEST(an_output_with_a_wrong_block_is_refused),
+        TEST(an_output_that_lacks_points_is_refused),
+        TEST(an_output_that_overlaps_another_file_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* tests/unit/test_engine_faults.c: influxd's logs, taken before anything is written, and a disk
  * that fails at every call. */
 #include <errno.h>
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +14,10 @@
 
 #include "engine_grid.h"
 #include "faulty_fs.h"
+#include "format/batch.h"
+#include "format/wal.h"
 #include "shard_maker.h"
+#include "sys/bus_error.h"
 #include "wal_maker.h"
 
 /* ---- influxd's log ---- */
@@ -345,6 +349,77 @@ static void test_logs_are_found_without_a_listing(void **state)
     check_grid();
 }
 
+/* ---- tsmkit's own log ---- */
+
+#define SEGMENT "wal/db/autogen/1/000000001.log"
+
+/* The record's checksums are sound, but its batch lacks the last `cut` bytes. */
+static void log_line(struct tsm_buf *segment, uint64_t sequence, const char *line, size_t cut)
+{
+    struct tsm_batch_encoder *e = tsm_batch_encoder_new();
+    struct tsm_points points = {0};
+    struct tsm_buf batch = {0};
+    tsm_line_parse(tsm_str_of(line), &(struct tsm_line_options){.unit = 1, .now = START}, &points,
+                   count_rejected, &(struct rejected){0});
+    tsm_batch_encode(e, &points, &(uint32_t){0}, 1, &batch);
+    batch.len -= cut;
+    tsm_wal_encode(segment, TSM_WAL_POINTS, sequence, tsm_buf_view(&batch));
+    tsm_buf_release(&batch);
+    tsm_points_release(&points);
+    tsm_batch_encoder_free(e);
+}
+
+static void replay_and_set_aside(const struct tsm_fs *fs, size_t cut, const char *warning)
+{
+    struct tsm_engine_options opt = engine_options();
+    struct tsm_buf segment = {0}, kept = {0};
+    memset(model, 0, sizeof model);
+    write_run("m,host=h0,x=even a=1.5 1577836800000000000\n", NULL);
+    model[0][0][0] = 1;
+    log_line(&segment, 1, "m,host=h0,x=even a=2.5\n", cut);
+    log_line(&segment, 2, "m,host=h1,x=odd a=3.5\n", 0);
+    assert_int_equal(tsm_fs_make_dirs(fs, in_temp("wal/db/autogen/1"), NULL), TSM_OK);
+    write_bytes(SEGMENT, segment.data, segment.len);
+    assert_int_equal(run_engine(fs, &opt, TSM_STR(""), NULL, NULL, NULL), TSM_OK);
+    assert_non_null(strstr(last_warning, warning));
+    assert_int_equal(tsm_fs_read_file(&tsm_fs_posix, in_temp(SEGMENT ".bad"), 1 << 20, &kept, NULL),
+                     TSM_OK);
+    assert_true(tsm_str_eq(tsm_buf_view(&kept), tsm_buf_view(&segment)));
+    tsm_buf_release(&kept);
+    tsm_buf_release(&segment);
+}
+
+static void test_a_bad_batch_costs_only_its_record(void **state)
+{
+    (void)state;
+    replay_and_set_aside(&tsm_fs_posix, 1, "record at offset 0");
+    model[1][0][0] = 3;
+    check_grid();
+}
+
+/* A page behind the end of an empty file fails like one on a bad sector. */
+static int stat_and_lose_log(void *ctx, int fd, struct tsm_fs_stat *st)
+{
+    char magic[4];
+    int e = tsm_fs_posix.fstat(ctx, fd, st);
+    if (pread(fd, magic, 4, 0) == 4 && memcmp(magic, "TSMR", 4) == 0) {
+        int empty = tsm_fs_posix.open(ctx, in_temp("empty"), O_RDWR | O_CREAT, 0600);
+        assert_int_equal(dup2(empty, fd), fd);
+        tsm_fs_posix.close(ctx, empty);
+    }
+    return e;
+}
+
+static void test_an_unreadable_log_is_not_taken_for_empty(void **state)
+{
+    (void)state;
+    struct tsm_fs fs = tsm_fs_posix;
+    fs.fstat = stat_and_lose_log;
+    tsm_catch_bus_errors();
+    replay_and_set_aside(&fs, 0, TSM_UNREADABLE);
+    check_grid();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -359,6 +434,10 @@ int main(void)
                                         remove_temp),
         cmocka_unit_test_setup_teardown(test_full_disk_leaves_nothing, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_logs_are_found_without_a_listing, make_temp,
+                                        remove_temp),
+        cmocka_unit_test_setup_teardown(test_a_bad_batch_costs_only_its_record, make_temp,
+                                        remove_temp),
+        cmocka_unit_test_setup_teardown(test_an_unreadable_log_is_not_taken_for_empty, make_temp,
                                         remove_temp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

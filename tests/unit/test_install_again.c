@@ -9,9 +9,12 @@
 #include "base/alloc.h"
 #include "cluster/transfer/copy.h"
 #include "cluster/transfer/install.h"
+#include "live_engine.h"
 #include "quirk_fs.h"
 #include "shard_maker.h"
+#include "shard_state.h"
 #include "store/disk/inventory.h"
+#include "store/disk/data_dir.h"
 #include "temp_dir.h"
 #include "base/banned.h"
 
@@ -152,6 +155,35 @@ static void a_file_that_arrives_cut_is_not_kept(void **state)
     check_refused_and_sent_again(CUT);
 }
 
+static void an_installation_leaves_nothing_of_the_old_databases(void **state)
+{
+    struct tsm_engine_options opt = engine_options();
+    struct tsm_engine *e;
+    struct tsm_buf want = {0};
+    char *to = tsm_path_join(temp_dir, "to");
+    (void)state;
+    make(4);
+    assert_true(transfer() >= 0);
+    opt.dir = to;
+    opt.database = TSM_STR("");
+    OK(tsm_engine_open(&tsm_fs_posix, &opt, &e, NULL));
+    create_database(e, "db");
+    create_database(e, "old");
+    put(e, "db", "m flushed=1 1\n");
+    put(e, "old", "m flushed=1 1\n");
+    OK(tsm_engine_sync(e, NULL));
+    put(e, "db", "m cached=1 1\n");
+    put(e, "old", "m cached=1 1\n");
+    OK(tsm_install_run(&tsm_fs_posix, to, e, TSM_STR(""), NULL));
+    OK(tsm_engine_sync(e, NULL));
+    tsm_engine_close(e);
+    read_content(in_temp(SHARD), &want);
+    assert_content(in_temp("to/" SHARD), &want);
+    assert_false(tsm_fs_exists(&tsm_fs_posix, in_temp("to/data/old")));
+    tsm_buf_release(&want);
+    tsm_free(to);
+}
+
 /* This test comes last, because the inventory gives the file a digest. */
 static void a_listed_file_that_arrives_changed_is_not_kept(void **state)
 {
@@ -169,6 +201,7 @@ int main(void)
         cmocka_unit_test(only_a_digest_saves_the_transfer_of_a_large_file),
         cmocka_unit_test(a_damaged_file_does_not_replace_an_intact_one),
         cmocka_unit_test(a_file_that_arrives_cut_is_not_kept),
+        cmocka_unit_test(an_installation_leaves_nothing_of_the_old_databases),
         cmocka_unit_test(a_listed_file_that_arrives_changed_is_not_kept),
     };
     return cmocka_run_group_tests(tests, make_sender, remove_sender);

@@ -575,6 +575,39 @@ static void damage_under_an_open_log_is_not_read(void **state)
     end(&m);
 }
 
+/* Entries behind the mark are written again at a start. They may have changed since the opening. */
+static void damage_behind_the_mark_is_not_made_durable(void **state)
+{
+    struct model m;
+    struct tsm_names names = {0};
+    struct tsm_buf mark = {0}, bytes = {0};
+    const char *mark_path = "/data/raft/mark";
+    const struct tsm_raft_log_entry e = {2, 1, TSM_RAFT_COMMAND, (const uint8_t *)"DROP", 4};
+    (void)state;
+    begin(&m, 1);
+    const struct tsm_fs *fs = power_disk_fs(m.disk);
+    assert_int_equal(tsm_fs_read_file(fs, mark_path, 1 << 20, &mark, NULL), TSM_OK);
+    assert_int_equal(tsm_raft_log_append(m.log, &e, 1, NULL), TSM_OK);
+    tsm_raft_log_close(m.log);
+    assert_int_equal(tsm_fs_write_file(fs, mark_path, tsm_buf_view(&mark), NULL), TSM_OK);
+    assert_int_equal(open_log(&m, NULL), TSM_OK);
+    assert_int_equal(tsm_fs_list(fs, DIR, &names, NULL), TSM_OK);
+    char *path = tsm_raft_path(DIR, names.names[names.n - 1]);
+    assert_int_equal(tsm_fs_read_file(fs, path, 1 << 20, &bytes, NULL), TSM_OK);
+    size_t at = 0;
+    while (memcmp(bytes.data + at, e.p, e.len) != 0)
+        assert_true(++at + e.len <= bytes.len);
+    bytes.data[at] ^= 1;
+    assert_int_equal(tsm_fs_write_file(fs, path, tsm_buf_view(&bytes), NULL), TSM_OK);
+    assert_int_equal(tsm_raft_log_resume(m.log, NULL), TSM_ECORRUPT);
+    reopen(&m); /* The log ends before the entry, as after a torn write. */
+    tsm_free(path);
+    tsm_buf_release(&mark);
+    tsm_buf_release(&bytes);
+    tsm_names_release(&names);
+    end(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -588,6 +621,7 @@ int main(void)
         cmocka_unit_test(a_checkpoint_of_others_replaces_the_log),
         cmocka_unit_test(a_checkpoint_of_others_keeps_the_entries_that_follow_it),
         cmocka_unit_test(damage_under_an_open_log_is_not_read),
+        cmocka_unit_test(damage_behind_the_mark_is_not_made_durable),
     };
     return cmocka_run_group_tests_name("raft_log", tests, NULL, NULL);
 }
