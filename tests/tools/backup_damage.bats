@@ -377,6 +377,16 @@ has_logged() {
     has_all four
 }
 
+# bats test_tags=quick
+@test "verify accepts an object of several megabytes, and finds damage near its end" {
+    head -c 4000000 /dev/urandom | base64 -w 1000 | awk '{print "m s=\"" $0 "\"", NR}' |
+        tsm-ingest -q -d data -b db
+    folder -d data --backup a
+    tsm-inspect verify pool
+    flip "$(find pool -name '*.tsm' -size +4M)" 4000000
+    run -5 tsm-inspect verify pool
+}
+
 @test "verify reads the blocks of what release 0.4.0 has uploaded" {
     need_release 0.4.0
     weeks 0 1

@@ -93,6 +93,17 @@ load group
     [[ $output == *"not of this group"* ]]
 }
 
+# bats test_tags=quick
+@test "a strong read fails as soon as the other members cannot confirm it" {
+    start_group
+    retry tsm-query -H "$(url 0)" 'CREATE DATABASE x'
+    retry write_point 0 1
+    [ "$(count 1)" = 1 ]
+    crash 0 2
+    run curl -s -w '%{http_code}' "$(url 1)/query?db=x&consistency=strong&q=SELECT+value+FROM+m"
+    [[ $output == *503 ]]
+}
+
 files() {
     (cd "node$1/data" && find . -name '*.tsm' -o -name '*.tombstone' | sort | xargs sha256sum)
 }

@@ -28,6 +28,7 @@ goes_in_two_steps() {
     has_all data left
 }
 
+# bats test_tags=quick
 @test "files of a dropped database wait" {
     evicted
     tsm-query -d data 'DROP DATABASE db'
@@ -174,6 +175,25 @@ goes_in_two_steps() {
     has_all back
 }
 
+# bats test_tags=quick
+@test "the objects of a damaged list stay, whichever of the lists it is" {
+    for name in a z; do
+        weeks 0 1 $name
+        points data >$name.points
+        folder -d data --backup $name
+        folder -d data --backup twin-$name
+        tsm-query -d data 'DROP DATABASE db'
+    done
+    for name in a z; do
+        flip "pool/~list/$name" 20
+        run folder --forget twin-$name --grace 0
+        [[ $output == *"no object is deleted until '$name' is renewed or forgotten"* ]]
+        flip "pool/~list/$name" 20
+        folder --restore $name -d $name
+        has_all $name $name.points
+    done
+}
+
 @test "killed at any step of an eviction and of its sweep, nothing is lost and nothing is left" {
     need_odd_disk
     evicted
@@ -276,6 +296,7 @@ goes_in_two_steps() {
     [ "$(grep -c 'is missing in' <<<"$output") $(tails data)" = '2 2' ]
 }
 
+# bats test_tags=quick
 @test "an empty mount point is not the pool" {
     evicted
     weeks 2 1
