@@ -55,7 +55,7 @@ bool tsm_utf8_valid(struct tsm_str s)
 
 void tsm_utf8_clean(struct tsm_buf *out, struct tsm_str s)
 {
-    const uint8_t *p = (const uint8_t *)s.p, *end = p + s.n;
+    const uint8_t *p = (const uint8_t *)s.p, *end = s.n ? p + s.n : p;
     while (p < end) {
         size_t len = tsm_utf8_length(p, (size_t)(end - p));
         if (len)

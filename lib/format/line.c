@@ -459,9 +459,8 @@ static inline bool has_utf8_mark(const char *p, const char *end)
 static bool parse(struct tsm_str text, const struct tsm_line_options *opt, bool accepted,
                   struct tsm_points *out, tsm_reject_fn *reject, void *ctx)
 {
-    struct parser ps = {
-        .end = text.p + text.n, .opt = opt, .out = out, .line = 1, .accepted = accepted};
-    const char *p = text.p;
+    const char *p = text.n ? text.p : "";
+    struct parser ps = {.end = p + text.n, .opt = opt, .out = out, .line = 1, .accepted = accepted};
     while (p < ps.end) {
         if (has_utf8_mark(p, ps.end)) {
             p += TSM_UTF8_MARK.n;

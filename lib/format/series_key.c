@@ -14,7 +14,7 @@ static bool is_special(char c, const char *specials)
 bool tsm_key_split(struct tsm_str key, struct tsm_str *series, struct tsm_str *field)
 {
     struct tsm_str mark = TSM_FIELD_SEPARATOR;
-    const char *at = key.p, *end = key.p + key.n;
+    const char *at = key.p, *end = key.n ? at + key.n : at;
     for (;; at++) { /* faster than memmem() in texts as short as these */
         at = at < end ? memchr(at, mark.p[0], (size_t)(end - at)) : NULL;
         if (!at || (size_t)(end - at) < mark.n)

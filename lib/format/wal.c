@@ -130,10 +130,10 @@ static int read_payload(struct tsm_wal_reader *r, const uint8_t *header,
 int tsm_wal_next(struct tsm_wal_reader *r, struct tsm_wal_record *record, struct tsm_err *err)
 {
     size_t left = r->len - r->at;
-    const uint8_t *header = r->p + r->at;
     r->torn = false;
     if (left == 0)
         return TSM_ENOTFOUND;
+    const uint8_t *header = r->p + r->at;
     if (left < TSM_WAL_HEADER || !is_header(header)) {
         size_t next = find_header(r, r->at + 1);
         if (next < r->len || !looks_unfinished(header, left))

@@ -147,7 +147,9 @@ static struct tsm_str next_secret(struct tsm_str all, struct tsm_str last)
     size_t at = last.n ? (size_t)(last.p + last.n - all.p) : 0;
     while (at < all.n && all.p[at] == '\n')
         at++;
-    const char *end = at < all.n ? memchr(all.p + at, '\n', all.n - at) : NULL;
+    if (at == all.n)
+        return TSM_STR("");
+    const char *end = memchr(all.p + at, '\n', all.n - at);
     return tsm_str(all.p + at, end ? (size_t)(end - all.p) - at : all.n - at);
 }
 

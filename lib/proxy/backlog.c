@@ -434,8 +434,8 @@ static bool add_parcel(const struct tsm_backlog *b, struct tsm_backlog_batch *ba
     if (!batch->last) {
         batch->kind = (enum tsm_parcel_kind)head[0];
         tsm_buf_str(&batch->names, names);
-        batch->database = tsm_str((const char *)batch->names.data, database);
-        batch->rp = tsm_str((const char *)batch->names.data + database, rp);
+        batch->database = tsm_str(tsm_buf_cstr(&batch->names), database);
+        batch->rp = tsm_str(batch->database.p + database, rp);
         if (record->sequence <= b->sent)
             batch->id = b->id;
     }

@@ -501,7 +501,7 @@ static int put_query(struct tsm_buf *out, struct tsm_str query)
 
 int tsm_prometheus_read(const uint8_t *p, size_t n, struct tsm_buf *influxql, struct tsm_err *err)
 {
-    struct tsm_pb_reader r = {p, p + n};
+    struct tsm_pb_reader r = {p, n ? p + n : p};
     struct tsm_pb_field f;
     int more;
     bool any = false;
