@@ -9,9 +9,9 @@ set -u -o pipefail
 cd "$(dirname "$0")" || exit 1
 
 # These unit test programs take several seconds each, and others test the same subjects.
-SLOW_UNITS='calendar|crowd|damage|delete_reach|engine_(faults|wal)|evict|http_source|intervals'
+SLOW_UNITS='calendar|crowd|damage|delete_reach|engine_(faults|wal)|evict|far_source|flush_batch'
 SLOW_UNITS+='|live_model|long_range|many_(fields|shards)|model|numbers|query_memory|regex|repair'
-SLOW_UNITS+='|raft_(group|legacy|members)|world.*'
+SLOW_UNITS+='|http_(rights|source)|intervals|server|raft_(group|legacy|members)|world.*'
 
 quick_units() {
     programs unit | grep -vE "/test_($SLOW_UNITS)$"
