@@ -138,7 +138,7 @@ $(BUILD)/%.o: %.c Makefile | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,CC)$(CCACHE) $(CC) $(CPPFLAGS) $(CFLAGS) $(RELOCATABLE) -MMD -MP -MT '$$(BUILD)/$*.o' -c -o $@ $<
 
-$(BUILD)/lib/%.o $(BUILD)/cmd/%.o: private override CFLAGS += $(if $(WERROR),-Werror)
+$(BUILD)/lib/%.o $(BUILD)/cmd/%.o: private override CFLAGS += $(if $(filter-out no,$(WERROR)),-Werror)
 # Optimizing the test functions takes longer than it saves.
 $(BUILD)/tests/unit/test_%.o: private override CFLAGS += -O0
 
@@ -322,7 +322,7 @@ demo: deps-build
 	@BUILD=$(BUILD) bash examples/demo.sh
 
 # The chosen test programs decide what is installed and built.
-SUITES = $(or $(TESTS),$(if $(filter test-all,$@),all,quick)) $(if $(LINT),lint)
+SUITES = $(or $(TESTS),$(if $(filter test-all,$@),all,quick)) $(if $(filter-out no,$(LINT)),lint)
 list_programs = $(shell SANITIZER=$(SANITIZER) bash tests/programs.sh $(1))
 CHOSEN = $(or $(call list_programs,$(SUITES)),$(error TESTS names no test that can run))
 SLOW = $(filter-out $(call list_programs,quick) unit/% lint,$(CHOSEN))

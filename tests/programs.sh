@@ -34,14 +34,22 @@ interop_parts() {
 }
 
 bats_parts() {
-    grep -Hc '^# bats test_tags=quick$' "$@" |
-        awk -F: '{ print $2 ? $1 ":quick\n" $1 ":slow" : $1 }' || true
+    awk '/^# *bats +test_tags=(.*[ ,])?quick([ ,]|$)/ { quick[FILENAME]++ }
+        /^@test / { tests[FILENAME]++ }
+        END {
+            for (i = 1; i < ARGC; i++) {
+                file = ARGV[i]
+                print file (quick[file] ? ":quick" : "")
+                if (quick[file] && quick[file] < tests[file]) print file ":slow"
+            }
+        }' "$@"
 }
 
 programs() {
     local name
     for name; do
         case $name in
+        tests/*) programs "${name#tests/}" || return ;;
         quick | check) quick ;;
         slow) programs all | grep -vxFf <(quick) ;;
         all) programs unit sanitized tools daemon interop page fuzz lifecycle ;;
@@ -62,9 +70,11 @@ programs() {
         daemon/*.bats) programs daemon | grep -xF "$name" ;;
         */*.test) [ -f "$name" ] && interop_parts "$name" ;;
         tools/*.bats:* | */*.test:*) programs "${name%%:*}" | grep -xF "$name" ;;
-        lint | growth | unit/test_* | sanitized/test_*) echo "$name" ;;
+        lint | growth | unit/test_world | unit/test_world:*) echo "$name" ;;
+        unit/* | sanitized/*) name=${name%.c} && [ -f "unit/${name#*/}.c" ] && echo "$name" ;;
         *) false ;;
-        esac || { echo "tests/programs.sh: no suite or test program named '$name'" >&2 && return 2; }
+        esac || { echo "tests/programs.sh: no test named '$name'; its argument 'all' lists them" >&2 &&
+            return 2; }
     done
 }
 

@@ -28,15 +28,16 @@ fi
 
 start() {
     local limit=1200 file=${1%%:*} part=${1#*:} # the limit is in seconds
+    local bats=(bats --tap --print-output-on-failure)
     local upgrade=(python3 tests/lifecycle/upgrade.py --order 'all parts in turns')
     case $1 in
-    daemon/*) set -- BESIDE_DAEMON=1 bats --tap "tests/tools/${1#*/}" ;;
+    daemon/*) set -- BESIDE_DAEMON=1 "${bats[@]}" "tests/tools/${1#*/}" ;;
     unit/test_world:*) set -- ${EMULATOR:+"$EMULATOR"} "$BUILD/$file" "$part" ;;
     unit/*) set -- CMOCKA_MESSAGE_OUTPUT=TAP ${EMULATOR:+"$EMULATOR"} "$BUILD/$1" ;;
     sanitized/*) set -- CMOCKA_MESSAGE_OUTPUT=TAP "build-fuzz/unit/${1#*/}" ;;
-    *.bats) set -- bats --tap "tests/$1" ;;
-    *.bats:quick) set -- bats --tap --filter-tags quick "tests/$file" ;;
-    *.bats:slow) set -- bats --tap --filter-tags '!quick' "tests/$file" ;;
+    *.bats) set -- "${bats[@]}" "tests/$1" ;;
+    *.bats:quick) set -- "${bats[@]}" --filter-tags quick "tests/$file" ;;
+    *.bats:slow) set -- "${bats[@]}" --filter-tags '!quick' "tests/$file" ;;
     *.test) set -- "tests/$1" ;;
     *.test:*) set -- "tests/$file" "$part" ;;
     lifecycle/sites) set -- python3 tests/lifecycle/run.py ;;
@@ -50,7 +51,7 @@ start() {
     fuzz) set -- bash tests/fuzz/short.sh ;;
     esac
     # A shell's background jobs ignore these two signals, but tests send them.
-    TEST_SKIPS='' timeout "$limit" env --default-signal=INT,QUIT "$@"
+    TEST_SKIPS='' timeout $((limit * ${TEST_SLOWDOWN:-1})) env --default-signal=INT,QUIT "$@"
 }
 
 # Prints each "not ok" of a report with the last comments before it, where a seed may be, and with
@@ -71,6 +72,7 @@ failures() {
 # Runs one program, prints its report in one piece, and notes its counts and times.
 run() {
     local log=$work/${1//[\/:]/-} status report TIMEFORMAT='%2R %2U %2S'
+    trap : HUP INT TERM # interrupt() finds the program as a child of this process
     if [[ -n $SANITIZER || $1 == sanitized/* ]]; then
         export ASAN_OPTIONS=${ASAN_OPTIONS-}:log_path=$log.report
         export TSAN_OPTIONS=${TSAN_OPTIONS-}:log_path=$log.report

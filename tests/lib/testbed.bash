@@ -59,6 +59,7 @@ wait_until() {
 export -f give_up wait_until
 
 # retry COMMAND…: for a command that changes something. Repeats it only after exit status 75.
+# A second try would find stdin empty, so give the command its input as a file.
 retry() {
     local _status _end=$((EPOCHSECONDS + TEST_PATIENCE))
     until "$@"; do

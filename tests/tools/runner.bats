@@ -4,7 +4,8 @@
 
 setup() {
     cd "$BATS_TEST_TMPDIR" || exit 1
-    mkdir -p tests/interop unit
+    mkdir -p tests/{interop,unit} unit
+    touch tests/unit/test_{a,missing}.c
     cp "$BATS_TEST_DIRNAME"/../{run,programs}.sh tests
     export BUILD=$PWD
     unset TEST_JOBS
@@ -118,7 +119,7 @@ one_cpu() {
     mkfifo started
     script a "echo \$\$ >started; exec sleep 60"
     script b 'touch b'
-    TEST_JOBS=1 bash tests/run.sh interop 3>&- &
+    TEST_JOBS=1 timeout 90 bash tests/run.sh interop 3>&- & # signals its whole process group
     pid=$(<started)
     kill $!
     wait $! || status=$?
@@ -135,8 +136,12 @@ one_cpu() {
     rm ran
     bash tests/run.sh interop/a.test interop tools/b.bats tools/b.bats:slow
     [ "$(sort ran | paste -sd ' ')" = 'q s x y' ]
-    run bash tests/run.sh interop/a.test:z
-    [ "$status" -eq 2 ]
+    for wrong in interop/a.test:z unit/test_z tools/z.bats; do
+        run bash tests/run.sh $wrong
+        [ "$status" -eq 2 ]
+    done
+    sed -i '1s/quick/tls,quick/; $d' tests/tools/b.bats
+    [ "$(bash tests/programs.sh tests/tools/b.bats)" = tools/b.bats:quick ]
 }
 
 @test "each test program is in exactly one tier" {

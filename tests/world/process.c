@@ -63,7 +63,7 @@ static struct {
     jmp_buf scheduler;
     bool over;
     bool needs_clean_up; /* a thread has ended or was joined, or a process has died */
-    void *stacks[256]; /* not in use */
+    void *stacks[256];   /* not in use */
     size_t nstacks;
     struct thread outside; /* whoever calls without a world */
 } sim;
