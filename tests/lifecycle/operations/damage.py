@@ -83,9 +83,14 @@ def damage_uploaded(w, rng):
     new = [n for n in w.pool.objects() if n not in before and len(w.pool.get(n)) > 15000]
     if new:
         name = rng.choice(new)
-        damage_in_pool(w, w.pool, name, rng)
+        sound = damage_in_pool(w, w.pool, name, rng)
         w.ship("--check", "--read", ok=(5,))
         w.ship("--evict")
+        # An eviction compacts shards with deleted points. The file is then gone and cannot be
+        # uploaded again, but the record of the shard's waiting files still names its object.
+        shard, stem = name.rpartition("-")[0].split("/")[-2:]
+        if name in w.pool.objects() and not any(w.site.dir.glob(f"data/*/*/{shard}/{stem}.tsm*")):
+            w.pool.put(name, sound)
         if name not in only_copies(w):  # an eviction reads back only the files that leave
             w.ship("--read")
         w.ship("--check", "--read")

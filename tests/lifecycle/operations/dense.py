@@ -35,7 +35,9 @@ def choose_all(w, db):
 
 def wait_until_dense(directories):
     def done(directory):
-        return dense_files(directory) == files(directory, "*.tsm") and is_guarded(directory)
+        others = dense_files(directory) ^ files(directory, "*.tsm")
+        expect(not others, "files are not dense", f"{directory.name}: {sorted(map(str, others))}")
+        return is_guarded(directory)
 
     wait_for("all files to be dense", lambda: all(map(done, directories)))
 
