@@ -21,6 +21,9 @@ fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 export BUILD SANITIZER TEST_PORTS=$work/ports
+# Tests count characters, sort and read messages, so the user's locale must not reach them.
+unset "${!LC_@}" LANGUAGE
+export LANG=C.UTF-8
 # Tests start Python thousands of times, and a version manager's wrapper takes longer than they do.
 if [ -x /usr/bin/python3 ]; then
     mkdir "$work/bin" && ln -s /usr/bin/python3 "$work/bin" && PATH=$work/bin:$PATH
@@ -87,7 +90,7 @@ run() {
     done
     # cmocka has no place for a reason, so its tests print "# skip REASON" before they skip.
     LC_ALL=C awk -v name="$1" -v file="${1%%:*}" -v status=$status -v counts="$work/counts" \
-        -v times="$(tail -n 1 "$log.time" | tr , .)" -v list="${TEST_SKIPS-}" '
+        -v times="$(tail -n 1 "$log.time")" -v list="${TEST_SKIPS-}" '
         BEGIN { sub(/^sanitized/, "unit", file); split(times, time) }
         BEGIN { while (list != "" && (getline line <list) > 0) listed[line] }
         /^1\.\.[0-9]+/ { planned += substr($1, 4) }

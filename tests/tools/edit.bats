@@ -189,7 +189,6 @@ each_command() {
     has 'n v=1 1' 'n v=9 2' 'm v=5 3'
 }
 
-# bats test_tags=quick
 @test "after a kill the same command goes on, also in another spelling" {
     strace -o /dev/null true || skip "strace does not work here"
     store 'm v=1 1' "m v=3 $W"
