@@ -3,6 +3,7 @@
 
 #include "base/time.h"
 #include "influxql/parser.h"
+#include "meta/meta_db.h"
 #include "query/change/change.h"
 #include "query/change/delete_check.h"
 #include "query/change/delete_plan.h"
@@ -167,14 +168,37 @@ static void list_shard(void *ctx, const struct tsm_series_head *head,
         l->code = l->sink->rows(l->sink, &(struct tsm_rows){1, cells}, &l->err);
 }
 
+/* Tries an ALTER RETENTION POLICY on a copy of the policy in a row of SHOW RETENTION POLICIES. */
+static void try_alter(void *ctx, const struct tsm_series_head *head,
+                      const struct tsm_cells *columns, size_t row)
+{
+    struct listing *l = ctx;
+    const struct tsm_ddl *d = &l->st->u.ddl;
+    struct tsm_rp rp = {.name = d->name};
+    struct tsm_database db = {.name = d->database, .rps = &rp, .nrps = 1};
+    const struct tsm_rp_spec spec = {
+        .name = d->name,
+        .duration = d->has_duration ? &d->duration : NULL,
+        .shard_group_duration = d->has_shard_duration ? &d->shard_duration : NULL};
+    if (head->ncolumns > 2 && tsm_str_eq(tsm_forecast_text(columns, row), d->name) &&
+        tsm_parse_duration(tsm_forecast_text(&columns[1], row), &rp.duration) &&
+        tsm_parse_duration(tsm_forecast_text(&columns[2], row), &rp.shard_group_duration))
+        l->code = tsm_meta_alter_rp(&(struct tsm_meta){.databases = &db, .ndatabases = 1}, db.name,
+                                    &spec, &l->err);
+}
+
 static int list_shards(struct tsm_asker a, struct listing *l, struct tsm_err *err)
 {
     const struct tsm_ddl *d = &l->st->u.ddl;
     a.options.database = d->database;
-    if (l->st->kind == TSM_STATEMENT_ALTER_RETENTION_POLICY && tsm_ask_is_missing(&a, d->name))
+    bool alters = l->st->kind == TSM_STATEMENT_ALTER_RETENTION_POLICY;
+    if (alters && tsm_ask_is_missing(&a, d->name))
         return tsm_err_set(err, TSM_EQUERY, "retention policy not found: %.*s.%.*s",
                            (int)d->database.n, d->database.p, (int)d->name.n, d->name.p);
-    int rc = tsm_ask_rows(&a, TSM_STR("SHOW SHARDS"), list_shard, l, err);
+    int rc = alters ? tsm_ask_rows(&a, TSM_STR("SHOW RETENTION POLICIES"), try_alter, l, err)
+                    : TSM_OK;
+    if (rc == TSM_OK)
+        rc = tsm_ask_rows(&a, TSM_STR("SHOW SHARDS"), list_shard, l, err);
     if (l->code != TSM_OK)
         return tsm_err_set(err, l->code, "%s", l->err.msg);
     return rc == TSM_OK && l->rows ? tsm_sink_series_end(l->sink, err) : rc;

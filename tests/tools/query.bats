@@ -270,6 +270,19 @@ END
     [[ $error == *"retention policy not found: norp"* ]]
 }
 
+@test "-n refuses the durations that ALTER RETENTION POLICY refuses" {
+    tsm-ingest -q -d "$work/d" -b db <<<'m v=1 1'
+    local alter='ALTER RETENTION POLICY autogen ON db' clause real
+    query -d "$work/d" "$alter DURATION 30d"
+    for clause in 'DURATION 30m' 'DURATION 1d' 'SHARD DURATION 31d'; do
+        expect_status 1 -d "$work/d" "$alter $clause"
+        real=$error
+        expect_status 1 -n -d "$work/d" "$alter $clause"
+        [[ $error == *'duration must be'* && $error == "$real" ]]
+    done
+    tsm-query -n -d "$work/d" "$alter DURATION 1d SHARD DURATION 1h"
+}
+
 @test "loose files are one database; a later file wins" {
     mapfile -t files < <(find "$DATA/data" -name '*.tsm')
     [ ${#files[@]} -ge 1 ]
