@@ -190,15 +190,6 @@ static void clear_marks(struct tsm_edit_chunk *c)
     }
 }
 
-/* Returns whether anything is left of the part. */
-static bool limit_part(struct tsm_copier_part *part, const struct tsm_copier_part *only)
-{
-    part->condition = only->condition;
-    part->from = only->from > part->from ? only->from : part->from;
-    part->to = only->to < part->to ? only->to : part->to;
-    return part->from <= part->to && (!only->rp.n || tsm_str_eq(only->rp, part->rp));
-}
-
 static int compare(struct step *s, struct tsm_err *err)
 {
     const struct tsm_edit_command *c = &s->e->command;
@@ -211,8 +202,7 @@ static int compare(struct step *s, struct tsm_err *err)
     for (; side <= TSM_AFTER && rc == TSM_OK; side++) {
         int64_t by = side == TSM_AFTER ? c->by : 0;
         struct tsm_copier_part part = tsm_edit_part(c, side, x->rp, x->first + by, x->last + by);
-        if (!s->e->only || limit_part(&part, s->e->only))
-            rc = tsm_edit_match(&s->e->reader, part, &m, err);
+        rc = tsm_edit_match(&s->e->reader, part, &m, err);
     }
     for (size_t i = 0; i < s->chunk.fields.n && rc == TSM_OK; i++) {
         struct tsm_edit_column *k = s->chunk.columns[i];

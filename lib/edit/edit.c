@@ -33,14 +33,19 @@ int tsm_edit_check(const struct tsm_edit_arguments *request, struct tsm_err *err
     return rc;
 }
 
+static void release(struct tsm_editor *e)
+{
+    tsm_edit_command_release(&e->command);
+    tsm_edit_reader_release(&e->reader);
+    tsm_edit_saved_close(&e->saved);
+}
+
 static int finish(struct tsm_editor *e, int rc)
 {
     if (e->saved.fs && e->saved.phase != TSM_EDIT_SAVING)
         tsm_buf_puts(&e->result->file, e->saved.path);
     e->result->undoing = e->saved.phase == TSM_EDIT_UNDOING;
-    tsm_edit_command_release(&e->command);
-    tsm_edit_reader_release(&e->reader);
-    tsm_edit_saved_close(&e->saved);
+    release(e);
     return rc;
 }
 
@@ -190,8 +195,9 @@ static int open_file(struct tsm_editor *e, const struct tsm_edit_arguments *r, s
 /* ---- the files of other runs ----------------------------------------------------------------- */
 
 struct found {
-    struct files own;          /* the file of this command; or no path */
-    struct tsm_name_set alike; /* paths of edits with the same assignment */
+    struct files own;                       /* the file of this command; or no path */
+    struct tsm_name_set paths;              /* of the files that were seen */
+    struct tsm_edit_earlier *alike, *moves; /* edits with the same formula, and with none */
     struct tsm_arena arena;
 };
 
@@ -207,19 +213,41 @@ static bool edits_measurement(const struct tsm_edit_arguments *r, struct tsm_str
             tsm_str_eq(tsm_str_of(r->words[2]), name));
 }
 
-static bool assigns_alike(const struct tsm_editor *e, const struct tsm_edit_arguments *r,
-                          struct tsm_edit_saved *s)
+/* Notes an edit that has applied the new command's formula, or may have moved its results. */
+static void note_earlier(const struct tsm_editor *e, const struct tsm_edit_arguments *r,
+                         struct tsm_edit_saved *s, struct found *found)
 {
     const struct tsm_edit_arguments other = saved_request(s);
+    const struct tsm_edit_command *own = &e->command;
     struct tsm_edit_command c = {0};
+    struct tsm_str path = tsm_arena_str(&found->arena, tsm_str_of(s->path));
+    size_t seen = found->paths.n;
     int64_t start;
-    bool alike = same(other.database, r->database) &&
-                 (!other.rp || !r->rp || same(other.rp, r->rp)) &&
-                 tsm_parse_int(tsm_str_of(tsm_edit_saved_get(s, "now")), &start) &&
-                 tsm_edit_command_parse(&c, &other, start, &(struct tsm_err){0}) == TSM_OK &&
-                 tsm_edit_assign_alike(&e->command, &c);
+    if (tsm_name_set_add(&found->paths, path, 0) == seen && same(other.database, r->database) &&
+        (!other.rp || !r->rp || same(other.rp, r->rp)) &&
+        tsm_parse_int(tsm_str_of(tsm_edit_saved_get(s, "now")), &start) &&
+        tsm_edit_command_parse(&c, &other, start, &(struct tsm_err){0}) == TSM_OK &&
+        (c.expression ? tsm_edit_assign_alike(own, &c) : c.verb != TSM_EDIT_DELETE_VALUES)) {
+        struct tsm_edit_earlier **list = c.expression ? &found->alike : &found->moves;
+        struct tsm_edit_earlier *x = tsm_arena_alloc(&found->arena, sizeof *x);
+        *x = (struct tsm_edit_earlier){*list, path.p,
+                                       tsm_arena_str(&found->arena, c.measurement[TSM_BEFORE]),
+                                       tsm_arena_str(&found->arena, c.field[TSM_BEFORE]),
+                                       .edit = {.store = e->store, .opt = e->opt, .start = start}};
+        x->overlaps = tsm_edit_leaves_values(s) && c.from <= own->to && own->from <= c.to &&
+                      tsm_str_eq(x->measurement, own->measurement[TSM_AFTER]) &&
+                      tsm_str_eq(x->field, own->field[TSM_AFTER]);
+        *list = x;
+    }
     tsm_edit_command_release(&c);
-    return alike;
+}
+
+int tsm_edit_open_earlier(struct tsm_edit_earlier *x, struct tsm_err *err)
+{
+    if (x->edit.saved.fs)
+        return TSM_OK;
+    int rc = tsm_edit_saved_open(&x->edit.saved, x->edit.opt->fs, x->path, O_RDONLY, err);
+    return rc == TSM_OK ? adopt_file(&x->edit, err) : rc;
 }
 
 /* If neither the results nor the old values are there, a later edit may have moved the results. */
@@ -232,13 +260,17 @@ static int refuse_vanished(const char *path, struct tsm_err *err)
                        path);
 }
 
-static int check_vanished(struct tsm_editor *old, struct tsm_err *err)
+static int check_vanished(struct tsm_editor *old, struct tsm_edit_earlier *moves,
+                          struct tsm_err *err)
 {
-    old->only = NULL;
     if (old->saved.phase != TSM_EDIT_EDITED ||
         !same(tsm_edit_saved_get(&old->saved, "place"), old->opt->place))
         return TSM_OK;
-    int found = tsm_edit_find(old, TSM_AFTER, err);
+    int found = tsm_edit_reader_open(&old->reader, old->store,
+                                     tsm_edit_saved_get(&old->saved, "database"), NULL, err);
+    if (found == TSM_OK)
+        found = tsm_edit_find_results(&(struct tsm_edit_search){&old->reader, NULL, moves}, old,
+                                      err);
     if (!found && !(found = tsm_edit_find(old, TSM_BEFORE, err)))
         return refuse_vanished(old->saved.path, err);
     return found < 0 ? found : TSM_OK;
@@ -247,34 +279,31 @@ static int check_vanished(struct tsm_editor *old, struct tsm_err *err)
 /* A database has many addresses, so only its values tell whether an edit was made here, and in
  * points that the new command selects. */
 static int refuse_results(struct tsm_editor *e, const struct tsm_edit_arguments *r,
-                          const char *path, struct tsm_err *err)
+                          struct tsm_edit_earlier *old, struct tsm_edit_earlier *moves,
+                          struct tsm_err *err)
 {
     struct tsm_edit_command bound = {0};
-    struct tsm_edit_result unused = {0};
-    struct tsm_editor old = {.store = e->store, .opt = e->opt, .result = &unused};
-    int rc = tsm_edit_saved_open(&old.saved, e->opt->fs, path, O_RDONLY, err);
-    if (rc == TSM_OK)
-        rc = adopt_file(&old, err);
-    if (rc == TSM_OK)
-        rc = tsm_edit_reader_open(&old.reader, e->store, tsm_edit_saved_get(&old.saved, "database"),
-                                  NULL, err);
+    const struct tsm_edit_search search = {&e->reader, &bound, moves};
+    bool moved = false;
+    for (const struct tsm_edit_earlier *m = moves; m; m = m->next)
+        moved |= tsm_edit_may_move(m, old->edit.start, old->measurement, old->field);
+    if (!moved && !old->overlaps)
+        return TSM_OK;
+    int rc = tsm_edit_open_earlier(old, err);
     if (rc == TSM_OK && (rc = tsm_edit_command_parse(&bound, r, e->start, err)) == TSM_OK)
         rc = tsm_edit_reader_bind(&e->reader, &bound, err);
-    const struct tsm_copier_part only = {
-        .rp = tsm_str_of(r->rp), .condition = bound.condition, .from = bound.from, .to = bound.to};
-    old.only = &only;
-    if (rc == TSM_OK && (rc = tsm_edit_find(&old, TSM_AFTER, err)) == 0)
-        rc = check_vanished(&old, err);
-    rc = finish(&old, rc);
+    if (rc == TSM_OK && (rc = tsm_edit_find_results(&search, &old->edit, err)) == 0 &&
+        old->overlaps)
+        rc = check_vanished(&old->edit, moves, err);
+    release(&old->edit);
     tsm_edit_command_release(&bound);
-    tsm_edit_result_release(&unused);
     if (rc <= 0)
         return rc;
     return tsm_err_set(
         err, TSM_EEXISTS,
         "%s shows that this expression was applied here before: leave those points out with "
-        "--where, or undo that edit first; --again applies it to them a second time",
-        path);
+        "--where, or undo %s; --again applies it to them a second time",
+        old->path, moved ? "the later edits and then that one" : "that edit first");
 }
 
 /* The same edit may be typed in another way or folder, or sent to another node. That must not apply
@@ -323,8 +352,8 @@ static int check_folder(struct tsm_editor *e, const struct tsm_edit_arguments *r
             realpath(tsm_arena_printf(&e->saved.arena, "%s/%s", folder, list.names[i]), path) &&
             e->opt->fs->stat(e->opt->fs->ctx, path, &st) == 0 && !st.is_special &&
             tsm_edit_saved_open(&s, e->opt->fs, path, O_RDONLY, NULL) == TSM_OK) {
-            if (guards && s.phase != TSM_EDIT_UNDONE && assigns_alike(e, r, &s))
-                tsm_name_set_add(&found->alike, tsm_arena_str(&found->arena, tsm_str_of(path)), 0);
+            if (guards)
+                note_earlier(e, r, &s, found);
             rc = ours ? check_other(e, r, &s, found, err) : TSM_OK;
         }
         tsm_edit_saved_close(&s);
@@ -341,8 +370,11 @@ static int check_others(struct tsm_editor *e, const struct tsm_edit_arguments *r
     int rc = check_folder(e, r, e->opt->links, &found, err);
     if (rc == TSM_OK)
         rc = check_folder(e, r, e->folder, &found, err);
-    for (size_t i = 0; i < found.alike.n && !found.own.path.len && rc == TSM_OK; i++)
-        rc = refuse_results(e, r, found.alike.items[i].s.p, err);
+    for (struct tsm_edit_earlier *x = found.alike; x && !found.own.path.len && rc == TSM_OK;
+         x = x->next)
+        rc = refuse_results(e, r, x, found.moves, err);
+    for (struct tsm_edit_earlier *x = found.moves; x; x = x->next)
+        release(&x->edit);
     if ((rc != TSM_OK || found.own.path.len) && !e->opt->dry_run) {
         int removed = tsm_fs_remove(e->opt->fs, e->saved.path, rc == TSM_OK ? err : NULL);
         rc = rc == TSM_OK ? removed : rc;
@@ -350,7 +382,7 @@ static int check_others(struct tsm_editor *e, const struct tsm_edit_arguments *r
     if (rc == TSM_OK && found.own.path.len && (rc = open_numbered(e, &found.own, err)) == TSM_OK)
         rc = check_owner(e, r, err);
     tsm_buf_release(&found.own.path);
-    tsm_name_set_release(&found.alike);
+    tsm_name_set_release(&found.paths);
     tsm_arena_release(&found.arena);
     return rc;
 }
@@ -373,7 +405,8 @@ static int make_link(struct tsm_editor *e, const char **link, struct tsm_err *er
                                        : tsm_fs_sync_dir(fs, e->opt->links, err);
 }
 
-/* The link stays while a new start would do harm. A user without a home can still edit. */
+/* The link stays for the guard of set-field, until an undo has restored every value. A user
+ * without a home can still edit. */
 static int apply_linked(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *err)
 {
     const char *link = NULL;
@@ -385,7 +418,7 @@ static int apply_linked(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_
                                       "if this is interrupted, repeat it only in this folder: %s",
                                       cause.msg));
     int rc = tsm_edit_apply(e, to, err);
-    if (rc == TSM_OK && linked && (to == TSM_BEFORE || !e->command.expression) &&
+    if (rc == TSM_OK && linked && !tsm_edit_leaves_values(&e->saved) &&
         tsm_fs_remove(e->opt->fs, link, &cause) != TSM_OK)
         e->opt->tell(e->opt->ctx, cause.msg);
     return rc;

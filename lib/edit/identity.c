@@ -44,36 +44,42 @@ static uint64_t hash_literal(struct tsm_expr e)
     return hash;
 }
 
-static uint64_t hash_expr(const struct tsm_expr *e, bool in_where);
+/* The field `own`, unless that is NULL, gets the same hash whatever its name is. */
+static uint64_t hash_expr(const struct tsm_expr *e, bool in_where, const struct tsm_str *own);
 
 /* Of a chain such as a AND b AND c. */
-static uint64_t sum_terms(const struct tsm_expr *e, enum tsm_token op, bool in_where)
+static uint64_t sum_terms(const struct tsm_expr *e, enum tsm_token op, bool in_where,
+                          const struct tsm_str *own)
 {
     e = tsm_expr_bare(e);
     if (e->kind != TSM_EXPR_BINARY || e->u.binary.op != op ||
         (op != TSM_TOK_AND && op != TSM_TOK_OR))
-        return hash_expr(e, in_where);
-    return sum_terms(e->u.binary.lhs, op, in_where) + sum_terms(e->u.binary.rhs, op, in_where);
+        return hash_expr(e, in_where, own);
+    return sum_terms(e->u.binary.lhs, op, in_where, own) +
+           sum_terms(e->u.binary.rhs, op, in_where, own);
 }
 
-static uint64_t hash_expr(const struct tsm_expr *e, bool in_where)
+static uint64_t hash_expr(const struct tsm_expr *e, bool in_where, const struct tsm_str *own)
 {
     if (!e)
         return 0;
     e = tsm_expr_bare(e);
+    if (e->kind == TSM_EXPR_VAR && own && e->u.var.type != TSM_DATA_TAG &&
+        tsm_str_eq(e->u.var.name, *own))
+        return mix(0, 0);
     if (e->kind == TSM_EXPR_VAR)
         return mix(tsm_hash(e->u.var.name), e->u.var.type == TSM_DATA_TAG ||
                                                 (in_where && e->u.var.type == TSM_DATA_UNKNOWN));
     if (e->kind == TSM_EXPR_BINARY) {
-        uint64_t l = sum_terms(e->u.binary.lhs, e->u.binary.op, in_where);
-        uint64_t r = sum_terms(e->u.binary.rhs, e->u.binary.op, in_where);
+        uint64_t l = sum_terms(e->u.binary.lhs, e->u.binary.op, in_where, own);
+        uint64_t r = sum_terms(e->u.binary.rhs, e->u.binary.op, in_where, own);
         return mix(e->u.binary.op, commutes(e) ? l + r : mix(l, r));
     }
     if (e->kind != TSM_EXPR_CALL)
         return hash_literal(*e);
     uint64_t hash = tsm_hash(e->u.call.name);
     for (size_t i = 0; i < e->u.call.nargs; i++)
-        hash = mix(hash, hash_expr(e->u.call.args[i], in_where));
+        hash = mix(hash, hash_expr(e->u.call.args[i], in_where, own));
     return hash;
 }
 
@@ -83,7 +89,7 @@ static uint64_t hash_operands(const struct tsm_edit_command *c)
     for (enum tsm_edit_side s = TSM_BEFORE; s <= TSM_AFTER; s++)
         hash = mix(mix(hash, tsm_hash(c->measurement[s])),
                    mix(tsm_hash(c->field[s]), tsm_hash(c->tag[s])));
-    return mix(hash, hash_expr(c->expression, false) + (uint64_t)c->by);
+    return mix(hash, hash_expr(c->expression, false, NULL) + (uint64_t)c->by);
 }
 
 uint64_t tsm_edit_identity(const struct tsm_edit_arguments *r)
@@ -92,7 +98,8 @@ uint64_t tsm_edit_identity(const struct tsm_edit_arguments *r)
     uint64_t hash = 0;
     if (tsm_edit_command_parse(&c, r, SOME_NOW, &(struct tsm_err){0}) == TSM_OK) {
         uint64_t policy = mix(tsm_hash(tsm_str_of(r->database)), tsm_hash(tsm_str_of(r->rp)));
-        uint64_t where = mix(hash_expr(c.filter, true), mix((uint64_t)c.from, (uint64_t)c.to));
+        uint64_t where = mix(hash_expr(c.filter, true, NULL),
+                             mix((uint64_t)c.from, (uint64_t)c.to));
         hash = mix(hash_operands(&c), mix(policy, where));
     }
     tsm_edit_command_release(&c);
@@ -101,6 +108,6 @@ uint64_t tsm_edit_identity(const struct tsm_edit_arguments *r)
 
 bool tsm_edit_assign_alike(const struct tsm_edit_command *a, const struct tsm_edit_command *b)
 {
-    return a->expression && hash_operands(a) == hash_operands(b) && a->from <= b->to &&
-           b->from <= a->to;
+    return hash_expr(a->expression, false, &a->field[TSM_AFTER]) ==
+           hash_expr(b->expression, false, &b->field[TSM_AFTER]);
 }

@@ -6,7 +6,7 @@
 
 /* The same for all spellings of a request, at any time. 0: it is not valid. */
 uint64_t tsm_edit_identity(const struct tsm_edit_arguments *r);
-/* Whether both make the same assignment, in ranges of time that overlap. */
+/* Whether two set-field commands apply the same formula, each to its own field. */
 bool tsm_edit_assign_alike(const struct tsm_edit_command *a, const struct tsm_edit_command *b);
 
 #endif

@@ -13,12 +13,10 @@ struct tsm_editor {
     struct tsm_edit_command command;
     struct tsm_edit_reader reader;
     struct tsm_edit_saved saved;
-    const struct tsm_copier_part *only; /* limits tsm_edit_find() to its policy, if any, its
- * condition and its times; or NULL */
-    const char *folder;                 /* of a new saved file */
-    int64_t start; /* of the first run: now() of the command, and the id of its claim */
-    bool alone;    /* nobody else can have changed the database since it was read */
-    bool rejected; /* the database has refused a change for good */
+    const char *folder; /* of a new saved file */
+    int64_t start;      /* of the first run: now() of the command, and the id of its claim */
+    bool alone;         /* nobody else can have changed the database since it was read */
+    bool rejected;      /* the database has refused a change for good */
 };
 
 /* Older points might expire before they are written. */
@@ -64,6 +62,40 @@ int tsm_edit_find(struct tsm_editor *e, enum tsm_edit_side side, struct tsm_err 
 uint64_t tsm_edit_count(const struct tsm_editor *e, size_t begin, size_t end);
 /* TSM_ECONFLICT: newer values keep a field from getting its old type back. */
 int tsm_edit_check_undo(struct tsm_editor *e, struct tsm_err *err);
+
+/* An undo may miss values of the edit, such as those that have moved since. */
+static inline bool tsm_edit_leaves_values(const struct tsm_edit_saved *s)
+{
+    return s->phase != TSM_EDIT_UNDONE || s->overwritten;
+}
+
+/* An earlier edit of the database. Its points are read only if they matter. */
+struct tsm_edit_earlier {
+    struct tsm_edit_earlier *next;
+    const char *path;
+    struct tsm_str measurement, field; /* that it took values from; an empty field means all */
+    bool overlaps;          /* it leaves values in the field and the time range of the new edit */
+    struct tsm_editor edit; /* has only `store`, `opt` and `start` until it is opened */
+};
+/* edit.c: opens and verifies the saved file, unless it is open. */
+int tsm_edit_open_earlier(struct tsm_edit_earlier *x, struct tsm_err *err);
+
+/* Whether x may have taken values that were put into this field at the time `since`. */
+static inline bool tsm_edit_may_move(const struct tsm_edit_earlier *x, int64_t since,
+                                     struct tsm_str measurement, struct tsm_str field)
+{
+    return x->edit.start > since && tsm_str_eq(x->measurement, measurement) &&
+           (!x->field.n || tsm_str_eq(x->field, field));
+}
+
+struct tsm_edit_search {
+    struct tsm_edit_reader *reader;           /* only its policies are searched */
+    const struct tsm_edit_command *selection; /* a bound set-field; NULL selects everything */
+    struct tsm_edit_earlier *moves;           /* the edits that have moved or converted values */
+};
+/* results.c: 1 if a selected value is a result of the set-field e; else 0 or an error. */
+int tsm_edit_find_results(const struct tsm_edit_search *q, struct tsm_editor *e,
+                          struct tsm_err *err);
 
 /* continuous.c: tells of the continuous queries that use what the command changes. */
 int tsm_edit_tell_continuous(struct tsm_editor *e, struct tsm_err *err);

@@ -402,12 +402,45 @@ stranger() {
     tsm-edit "${edit[@]}"
     tsm-edit set-tag m h=b
     refuses 1 'even to its own results' "${edit[@]}"
+    refuses 1 'applied here before' --save new "${edit[@]}"
+    rm tsm-edit-set-tag-*
     refuses 1 'even to its own results' --save new "${edit[@]}"
     makes --again "${edit[@]}" -- 'm,h=b v=1 1'
     tsm-query 'DROP MEASUREMENT m'
     store 'm,h=a v=100 1'
     refuses 1 'give --save a new name' "${edit[@]}"
     makes "${edit[@]}" -- 'm,h=a v=10 1'
+}
+
+@test "the guard follows results through each edit, and spares values that only equal them" {
+    store 'm,h=a v=100,u=10,s="x" 1' "m,h=b v=200 $W" 'm,h=c v=10 1' 'm,h=z v=0 1' 'o,h=a v=10 1'
+    tsm-edit --save 0 --where "h != 'c'" set-field m 'v = v / 10'
+    local n=0 m v move
+    mkdir far # only links lead to these files
+    while read -r m v move; do
+        # shellcheck disable=SC2086 # several words
+        tsm-edit --save "far/$((++n))" $move
+        refuses 1 'later edits and then' --where 'time < 1d' set-field "$m" "$v = $v / 10"
+        tsm-edit -n --where "h = 'c' OR h = 'z'" set-field "$m" "$v = $v / 10"
+        tsm-edit -n set-field "$m" 'u = u / 10'
+    done <<'END'
+m v --where h='a' set-tag m g=1
+m v rename-tag m g k
+m w rename-field m v w
+n w rename-measurement m n
+p w shift-time n p --by=1h
+p w field-to-tag p s
+p w convert p w integer
+END
+    tsm-edit -n set-field o 'v = v / 10'
+    tsm-edit -n set-field p 'w = w / 5'
+    run -3 tsm-edit undo 0 # out of order, so it restores nothing
+    refuses 1 'later edits and then' --save far/new set-field p 'w = w / 10'
+    while ((n)); do tsm-edit undo "far/$((n--))"; done
+    refuses 1 'applied here before' set-field m 'v = v / 10'
+    tsm-edit undo 0
+    tsm-edit set-field m 'v = v / 10'
+    has 'm,h=a s="x",u=10,v=10 1' "m,h=b v=20 $W" 'm,h=c v=1 1' 'm,h=z v=0 1' 'o,h=a v=10 1'
 }
 
 @test "expired values that an edit would only remove are counted as skipped" {
@@ -438,6 +471,8 @@ stranger() {
     has 'm,h=a v=1 1' "m,h=a v=3 $W"
     "$old/tsm-edit" "${edit[@]}"
     refuses 0 'done before' "${edit[@]}"
+    "$old/tsm-edit" rename-field m v w
+    refuses 1 'applied here before' set-field m 'w = w * 2'
     PATH=$old:$PATH node 0
     TSM_HOST=$(at 0) each_command
 }
