@@ -161,9 +161,14 @@ javascript_types() {
 
 # Includes run one way: from a folder to itself and to those before it in this list. A folder that has sub-folders stands
 # after them: its own files are their front door. net/http stands early, as it knows nothing of what it serves.
+# Some sub-folders only group the files of one layer by subject: folder() names them.
 layers() {
     git grep -nE '^#include "[a-z/]+/[a-z0-9_]+\.h"' -- 'lib/*.c' 'lib/*.h' | awk -F'[:"]' '
-        function folder(path) { sub("/[^/]*$", "", path); return path }
+        function folder(path) {
+            sub("/[^/]*$", "", path)
+            if (path ~ "^(query/exec/|net/http/|cluster/(inventory|recovery|health|cardinality)$)") sub("/[^/]*$", "", path)
+            return path == "store/inventory" ? "store/disk" : path
+        }
         BEGIN {
             n = split("base sys pool raft net/http net/page codec format csv meta influxql " \
                 "store/memory store/disk store/read store/compact store/engine store/inspect backup " \

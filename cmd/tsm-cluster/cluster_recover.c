@@ -7,7 +7,7 @@
 #include "base/group_id.h"
 #include "base/time.h"
 #include "tsm-cluster/cluster.h"
-#include "cluster/recover.h"
+#include "cluster/recovery/recover.h"
 #include "base/banned.h"
 
 /* Nobody knows what the others had: only from where on. */

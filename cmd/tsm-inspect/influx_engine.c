@@ -12,7 +12,7 @@
 #include "base/time.h"
 #include "format/influx_wal.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/neighbour.h"
 #include "store/inspect/verify_tsm.h"
 #include "store/read/sources.h"

@@ -10,8 +10,8 @@
 #include "base/time.h"
 #include "tsm-inspect/rowset.h"
 #include "tsm-inspect/spares.h"
-#include "cluster/folders.h"
-#include "cluster/salvage.h"
+#include "cluster/recovery/folders.h"
+#include "cluster/recovery/salvage.h"
 #include "query/change/missed.h"
 #include "base/banned.h"
 

@@ -10,7 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/num.h"
-#include "cluster/salvage.h"
+#include "cluster/recovery/salvage.h"
 #include "cli/progress.h"
 #include "ship/suspect.h"
 #include "base/banned.h"

@@ -14,7 +14,7 @@
 #include "base/bytes.h"
 #include "base/num.h"
 #include "format/tail.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/read/sources.h"
 #include "base/banned.h"
 

@@ -7,8 +7,8 @@
 #include "meta/meta_new.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/disk/inventory.h"
-#include "store/disk/lineage.h"
+#include "store/inventory/inventory.h"
+#include "store/inventory/lineage.h"
 #include "sys/naming.h"
 #include "base/banned.h"
 

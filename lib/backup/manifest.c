@@ -12,7 +12,7 @@
 #include "format/tail.h"
 #include "format/wal.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "base/banned.h"
 
 enum {

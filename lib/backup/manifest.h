@@ -131,7 +131,7 @@ struct tsm_backup_file *tsm_manifest_find_same(const struct tsm_manifest *m,
 const struct tsm_backup_file *tsm_manifest_main_file(const struct tsm_manifest *m,
                                                      const struct tsm_backup_file *f);
 
-/* The lineage of a shard (store/disk/lineage.h). False: m has no entry for it. */
+/* The lineage of a shard (store/inventory/lineage.h). False: m has no entry for it. */
 bool tsm_manifest_lineage(const struct tsm_manifest *m, uint64_t shard, struct tsm_str *lineage);
 /* Adds the entry of a shard that has none. */
 void tsm_manifest_add_lineage(struct tsm_manifest *m, uint64_t shard, struct tsm_str lineage);

@@ -8,7 +8,7 @@
 #include "base/time.h"
 #include "meta/meta_new.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "sys/naming.h"
 #include "base/banned.h"
 

@@ -9,7 +9,7 @@
 #include "backup/pin.h"
 #include "base/alloc.h"
 #include "format/tail.h"
-#include "store/disk/lineage.h"
+#include "store/inventory/lineage.h"
 #include "base/banned.h"
 
 #define TAIL ".tsm" TSM_TAIL_SUFFIX

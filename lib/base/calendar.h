@@ -10,7 +10,7 @@
 #define TSM_MONTH (2629746 * TSM_SEC) /* on average */
 enum { TSM_MONTHS_MAX = 12 * 200 };   /* of a duration */
 
-/* The numbers go to other machines (query/exec/question.c). */
+/* The numbers go to other machines (query/exec/remote/question.c). */
 enum tsm_date_part {
     TSM_PART_YEAR,
     TSM_PART_QUARTER,

@@ -8,7 +8,7 @@
 #include "cli/compact.h"
 #include "store/compact/compaction_all.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/membership.h"
 #include "store/disk/sweep.h"
 #include "base/banned.h"

@@ -11,12 +11,12 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/dense.h"
-#include "cluster/files.h"
+#include "cluster/inventory/files.h"
 #include "store/compact/compaction_all.h"
 #include "store/compact/compaction_run.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/shard_lock.h"
-#include "store/disk/stamp.h"
+#include "store/inventory/stamp.h"
 #include "base/banned.h"
 
 enum {

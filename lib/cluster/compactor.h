@@ -4,7 +4,7 @@
  * From time to time, and when flushes have piled files up, it plans what is due
  * (store/compact/compaction_plan.h). A node without peers runs that at once. In a group the leader
  * proposes each compaction as an entry `compact`, and all members run it, on the same files.
- * cluster/files.h finds what came out differently.
+ * cluster/inventory/files.h finds what came out differently.
  *
  * Queries are slow on files inherited from influxd, which have no summaries. So a node that has
  * begun to lead compacts their shards early, and leaves the others to the regular round.

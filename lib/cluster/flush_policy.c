@@ -2,7 +2,7 @@
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/flush_bounds.h"
-#include "cluster/health.h"
+#include "cluster/health/health.h"
 #include "base/banned.h"
 
 static size_t worth_a_flush(const struct tsm_data_node *n, uint64_t overhead)

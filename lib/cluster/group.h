@@ -4,14 +4,14 @@
  *
  * A client is never taken back in time. Each answer says what it reflects, in X-Tsm-Index:
  * "EPOCH:GROUP:INDEX", the last two in hexadecimal and decimal digits. A request that sends this
- * back gets nothing older, on whichever member. After a recovery (cluster/recover.h) what clients
+ * back gets nothing older, on whichever member. After a recovery (cluster/recovery/recover.h) what clients
  * have seen may be missing: EPOCH and GROUP are others then, and such a request is refused.
  */
 #ifndef TSM_CLUSTER_GROUP_H
 #define TSM_CLUSTER_GROUP_H
 
 #include "cluster/data_node.h"
-#include "cluster/verdict.h"
+#include "cluster/health/verdict.h"
 
 /* For struct tsm_service. A node without peers has neither. */
 int tsm_node_enter(void *node, struct tsm_str seen, bool strong, struct tsm_err *err);

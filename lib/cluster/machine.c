@@ -10,10 +10,10 @@
 #include "base/wait.h"
 #include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/folders.h"
+#include "cluster/recovery/folders.h"
 #include "cluster/transfer/exchange.h"
-#include "cluster/ingress.h"
-#include "store/disk/inventory.h"
+#include "cluster/health/ingress.h"
+#include "store/inventory/inventory.h"
 #include "base/banned.h"
 
 enum { DEFAULT_PENDING_MB = 64, DEFAULT_ENTRY_MB = 5, DEFAULT_QUERY_MB = 512 };

@@ -7,7 +7,7 @@
  */
 #include "base/alloc.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/files.h"
+#include "cluster/inventory/files.h"
 #include "base/banned.h"
 
 static int check_intact(struct tsm_data_node *n, struct tsm_err *err)

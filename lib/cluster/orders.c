@@ -5,7 +5,7 @@
 #include "base/alloc.h"
 #include "cluster/compactor.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/files.h"
+#include "cluster/inventory/files.h"
 #include "base/banned.h"
 
 /* Everything before this entry goes to files. The snapshot that follows has that, and no more. */

@@ -7,7 +7,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/time.h"
-#include "cluster/files.h"
+#include "cluster/inventory/files.h"
 #include "cluster/group.h"
 #include "pool/pool.h"
 #include "base/banned.h"

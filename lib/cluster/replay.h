@@ -1,7 +1,7 @@
 /*
  * cluster/replay.h: the two rules by which a replay ends as the first run did, on any kind of node.
  *
- * The catalog: entries are replayed on that of the snapshot (cluster/folders.h). So an entry may be
+ * The catalog: entries are replayed on that of the snapshot (cluster/recovery/folders.h). So an entry may be
  * rejected for anything in the catalog.
  *
  * The files may be newer than an entry. That is harmless while deletes remove whole rows. A change

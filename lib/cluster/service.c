@@ -10,12 +10,12 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/files.h"
+#include "cluster/inventory/files.h"
 #include "cluster/group.h"
-#include "cluster/health.h"
-#include "cluster/series_limit.h"
+#include "cluster/health/health.h"
+#include "cluster/cardinality/series_limit.h"
 #include "net/api/edit.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "base/banned.h"
 
 /* A segment of the log holds so much, and an entry is in one. */

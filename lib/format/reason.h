@@ -20,7 +20,7 @@ enum tsm_reason {
     TSM_REASON_NO_ADMIN,      /* logins are required, and there is no administrator yet */
     TSM_REASON_REVOKED,       /* the credential of a node or proxy */
     TSM_REASON_NO_FIELDS,     /* a delete has a field in its condition */
-    TSM_REASON_BAD_QUESTION,  /* query/exec/question.h */
+    TSM_REASON_BAD_QUESTION,  /* query/exec/remote/question.h */
     TSM_REASON_UNSETTLED,     /* a field type of this write; the group takes others */
     TSM_REASON_OTHER_GROUP,   /* meta/addressee.h */
     TSM_REASON_NO_ROUTE,

@@ -29,7 +29,7 @@ enum tsm_expr_kind {
     TSM_EXPR_TIME, /* not parsed: made when a condition is evaluated */
     TSM_EXPR_NIL,  /* likewise */
     TSM_EXPR_LIST, /* WITH KEY IN (…) */
-    /* The numbers go to other machines (query/exec/question.c), so newer kinds come last. */
+    /* The numbers go to other machines (query/exec/remote/question.c), so newer kinds come last. */
     TSM_EXPR_MONTHS,    /* 1mo, 1y */
     TSM_EXPR_DATE_PART, /* of a row's time. Not parsed: made from the call when it is reduced */
 };

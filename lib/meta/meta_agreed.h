@@ -4,7 +4,7 @@
 
 #include "meta/meta_db.h"
 
-/* In DIR/meta. The first says that a raft log belongs to the folders (cluster/folders.h).
+/* In DIR/meta. The first says that a raft log belongs to the folders (cluster/recovery/folders.h).
  * tsm_meta_save() creates the second if that log is away, and so may have entries to replay. */
 #define TSM_META_POSITION "/raft-position"
 #define TSM_META_BYPASSED "/raft-bypassed"

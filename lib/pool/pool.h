@@ -53,7 +53,7 @@ typedef int tsm_pool_take_fn(void *ctx, const uint8_t *p, size_t n, struct tsm_e
 struct tsm_pool_question {
     const struct tsm_str *objects; /* names of the files; of several, a later one wins */
     size_t nobjects;
-    struct tsm_str text; /* query/exec/question.h */
+    struct tsm_str text; /* query/exec/remote/question.h */
     size_t most;         /* bytes that the answer may have */
 };
 

@@ -3,7 +3,7 @@
  *
  * All members of a group have the same files. So tsm-ship works on the leader's
  * directory: one upload serves all. What it evicts or brings back there comes to the others by an
- * entry of the log (cluster/files.h). It goes on when a majority has that, so that no object is
+ * entry of the log (cluster/inventory/files.h). It goes on when a majority has that, so that no object is
  * released which the group still needs.
  */
 #include <inttypes.h>
@@ -12,7 +12,7 @@
 #include "backup/pin.h"
 #include "base/bytes.h"
 #include "base/time.h"
-#include "cluster/recover.h"
+#include "cluster/recovery/recover.h"
 #include "net/client/client.h"
 #include "net/client/daemon.h"
 #include "ship/impl.h"

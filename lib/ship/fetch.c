@@ -4,7 +4,7 @@
 #include "format/tsm_reader.h"
 #include "ship/impl.h"
 #include "store/disk/evict.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "base/banned.h"
 
 /* In the folder of the shard, which may be on another disk than the directory. */

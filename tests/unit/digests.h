@@ -5,7 +5,7 @@
 #include "backup/snapshot.h"
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 
 /* s is of tsm_snapshot_list(). False: a file cannot be read, and keeps the digest 0. */
 static inline bool read_digests(const struct tsm_fs *fs, const char *dir, struct tsm_snapshot *s)

@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "query/exec/state.h"
+#include "query/exec/aggregate/state.h"
 #include "query/context/rows_stream.h"
 
 enum { VALUES = 1000, INTERVAL = 70, BATCH = 64 };

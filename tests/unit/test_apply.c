@@ -7,7 +7,7 @@
 
 #include "base/alloc.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/files_impl.h"
+#include "cluster/inventory/files_impl.h"
 #include "temp_dir.h"
 #include "base/banned.h"
 

@@ -18,7 +18,7 @@
 #include "faulty_fs.h"
 #include "format/tombstone_writer.h"
 #include "shard_maker.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/shard_lock.h"
 #include "store/engine/delete.h"

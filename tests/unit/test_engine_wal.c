@@ -17,7 +17,7 @@
 #include "faulty_fs.h"
 #include "shard_maker.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/engine/delete.h"
 #include "store/disk/shard_wal.h"
 #include "wal_maker.h"

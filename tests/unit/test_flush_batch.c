@@ -10,7 +10,7 @@
 #include "base/time.h"
 #include "power_fs.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/shard_files.h"
 #include "store/engine/engine.h"
 

@@ -13,7 +13,7 @@
 #include "quirk_fs.h"
 #include "shard_maker.h"
 #include "shard_state.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/data_dir.h"
 #include "temp_dir.h"
 #include "base/banned.h"

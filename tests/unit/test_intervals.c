@@ -16,7 +16,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "far_source.h"
-#include "query/exec/question.h"
+#include "query/exec/remote/question.h"
 #include "query_cases.h"
 #include "shard_maker.h"
 #include "store/engine/engine.h"

@@ -10,7 +10,7 @@
 #include "fenced.h"
 #include "live_engine.h"
 #include "query/exec/exec.h"
-#include "query/exec/series_field.h"
+#include "query/exec/series/series_field.h"
 #include "query_cases.h"
 
 enum { WIDTH = 80, HOSTS = 4, STEPS = 400, MUCH = 256 << 20, LITTLE = 150 << 10 };

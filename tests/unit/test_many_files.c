@@ -11,7 +11,7 @@
 
 #include "live_engine.h"
 #include "shard_maker.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/read/scan.h"
 #include "sys/map_budget.h"
 

@@ -28,7 +28,7 @@
 #include "store/compact/compaction_run.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/shard_lock.h"
 #include "store/engine/delete.h"
 #include "store/engine/engine.h"

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/time.h"
-#include "cluster/stall.h"
+#include "cluster/health/stall.h"
 #include "query/change/directory.h"
 #include "store/compact/compaction_all.h"
 #include "store/compact/compaction_run.h"

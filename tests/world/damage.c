@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/files_impl.h"
+#include "cluster/inventory/files_impl.h"
 #include "disk.h"
 #include "process.h"
 #include "raft/log_impl.h"

@@ -1,7 +1,7 @@
 /* cluster/routes/scrub_routes.c: checks and repairs files on request. */
 #include "base/num.h"
 #include "cluster/routes/cluster_routes.h"
-#include "cluster/scrub.h"
+#include "cluster/inventory/scrub.h"
 #include "net/api/call.h"
 #include "base/banned.h"
 

@@ -3,7 +3,7 @@
 
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/files.h"
+#include "cluster/inventory/files.h"
 #include "cluster/readers.h"
 #include "net/api/call.h"
 #include "base/banned.h"

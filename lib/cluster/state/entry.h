@@ -21,7 +21,7 @@
  *             query/change/change.h
  *   flush     all members write their points to files. 8 bytes each, big-endian: shards whose files
  *             have to be listed again
- *   files     lists of files (cluster/files.h)
+ *   files     lists of files (cluster/inventory/files.h)
  *   compact   compactions (cluster/compactor.h)
  *   level     8 bytes, big-endian: what entries do from here on
  *   runs      last runs of continuous queries (query/last_runs.h)

@@ -26,7 +26,7 @@ struct tsm_write {
     bool parsed;            /* as in struct tsm_write_to */
     bool restores;          /* no limit on series holds */
     bool spooled;           /* it may be many writes, which a proxy has acknowledged */
-    struct tsm_series_claim *claim; /* of cluster/series_limit.h, or NULL */
+    struct tsm_series_claim *claim; /* of cluster/cardinality/series_limit.h, or NULL */
     /* Of that, too, or NULL. The write has come again under its id, and `more` of its points did
      * not reach the log the first time. If just so many have no series, rejects them and returns
      * true. Else it may set `cause`. The caller holds the mutex. */

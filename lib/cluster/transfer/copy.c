@@ -12,7 +12,7 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/engine/engine.h"
 #include "base/banned.h"
 

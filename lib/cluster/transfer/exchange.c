@@ -11,7 +11,7 @@
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/disk/influx_index.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "base/banned.h"
 
 enum { LIST_MOST = 1 << 30 };

@@ -15,7 +15,7 @@
 #include "format/tsm_damage.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "base/banned.h"
 
 /* Two files may get the same path: is_fetched() tells them apart. */

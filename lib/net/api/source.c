@@ -9,7 +9,7 @@
 #include "net/api/routed.h"
 #include "net/api/routes.h"
 #include "net/http/stream.h"
-#include "query/exec/evicted.h"
+#include "query/exec/remote/evicted.h"
 #include "query/context/rows_stream.h"
 
 #include "base/banned.h"

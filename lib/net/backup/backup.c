@@ -20,7 +20,7 @@
 #include "net/backup/restore.h"
 #include "net/backup/shard_archive.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "base/banned.h"
 
 enum {

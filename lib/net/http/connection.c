@@ -15,7 +15,7 @@
 #include "base/map.h"
 #include "base/time.h"
 #include "base/wait.h"
-#include "net/http/head.h"
+#include "net/http/workarounds/head.h"
 #include "net/http/impl.h"
 #include "net/http/stream.h"
 #include "net/http/watch.h"

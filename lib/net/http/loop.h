@@ -4,9 +4,9 @@
 #define TSM_NET_HTTP_LOOP_H
 
 #include "base/job.h"
-#include "net/http/handshake.h"
-#include "net/http/hangup.h"
-#include "net/http/idle.h"
+#include "net/http/workarounds/handshake.h"
+#include "net/http/workarounds/hangup.h"
+#include "net/http/workarounds/idle.h"
 
 struct MHD_Connection;
 struct tsm_listener;

@@ -11,7 +11,7 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "net/http/gzip.h"
-#include "net/http/head.h"
+#include "net/http/workarounds/head.h"
 #include "net/http/impl.h"
 #include "net/http/stream.h"
 

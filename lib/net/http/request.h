@@ -13,7 +13,7 @@
 
 #include "base/account.h"
 #include "net/http/form.h"
-#include "net/http/head.h"
+#include "net/http/workarounds/head.h"
 #include "net/http/workers.h"
 #include "net/http/route.h"
 #include "net/http/server.h"

@@ -9,9 +9,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "net/http/handshake.h"
-#include "net/http/hangup.h"
-#include "net/http/idle.h"
+#include "net/http/workarounds/handshake.h"
+#include "net/http/workarounds/hangup.h"
+#include "net/http/workarounds/idle.h"
 
 struct tsm_request;
 struct tsm_visit;

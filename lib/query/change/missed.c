@@ -2,7 +2,7 @@
 #include "query/change/missed.h"
 
 #include "query/change/change_place.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
 

@@ -4,7 +4,7 @@
 
 #include "sys/fs.h"
 
-/* For all stale files (store/disk/inventory.h) in the folder of this shard. Takes the shard's locks,
+/* For all stale files (store/inventory/inventory.h) in the folder of this shard. Takes the shard's locks,
  * and may run beside a daemon. */
 int tsm_missed_deletes_apply(const struct tsm_fs *fs, const char *folder, uint64_t shard,
                              const char *holder, struct tsm_err *err);

@@ -6,7 +6,7 @@
 #ifndef TSM_QUERY_FILL_H
 #define TSM_QUERY_FILL_H
 
-#include "query/exec/aggregate.h"
+#include "query/exec/aggregate/aggregate.h"
 #include "query/exec/limit.h"
 
 struct tsm_fill_stream {

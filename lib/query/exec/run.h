@@ -11,8 +11,8 @@
 #define TSM_QUERY_RUN_H
 
 #include "query/exec/operator.h"
-#include "query/exec/series_rows.h"
-#include "query/exec/series_table.h"
+#include "query/exec/series/series_rows.h"
+#include "query/exec/series/series_table.h"
 #include "query/plan/shape.h"
 
 struct tsm_run {

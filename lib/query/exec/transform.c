@@ -4,9 +4,9 @@
  * different series keep the order of the rows, and only the transforms need memory.
  */
 #include "base/alloc.h"
-#include "query/exec/aggregate_rows.h"
+#include "query/exec/aggregate/aggregate_rows.h"
 #include "query/exec/groups.h"
-#include "query/exec/steps.h"
+#include "query/exec/aggregate/steps.h"
 #include "base/banned.h"
 
 struct group {

@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/sort.h"
-#include "query/exec/series_rows.h"
+#include "query/exec/series/series_rows.h"
 
 #include "base/banned.h"
 

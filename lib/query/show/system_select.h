@@ -6,7 +6,7 @@
 #ifndef TSM_QUERY_SYSTEM_SELECT_H
 #define TSM_QUERY_SYSTEM_SELECT_H
 
-#include "query/exec/cursor.h"
+#include "query/exec/series/cursor.h"
 #include "query/plan/plan.h"
 
 struct tsm_system_select {

@@ -17,7 +17,7 @@
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/compact/file_set.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/read/difference.h"
 #include "base/banned.h"
 

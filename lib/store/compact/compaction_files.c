@@ -4,7 +4,7 @@
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
 

@@ -18,7 +18,7 @@
 #include "store/read/scan.h"
 #include "meta/dense_guard.h"
 #include "store/compact/size_as.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "sys/space.h"
 #include "base/banned.h"
 

@@ -12,7 +12,7 @@
 #include "meta/meta_db.h"
 #include "store/disk/data_lock.h"
 #include "store/disk/home.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/neighbour.h"
 #include "sys/litter.h"
 #include "sys/naming.h"

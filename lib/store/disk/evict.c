@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "format/tsm_reader.h"
 #include "pool/pool.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "base/banned.h"
 
 enum { FIRST_READ = 256 << 10 }; /* bytes from the end of an object: most tails are shorter */

@@ -14,7 +14,7 @@
 #include "format/tsm_damage.h"
 #include "format/tsm_reader.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"

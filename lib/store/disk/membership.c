@@ -3,7 +3,7 @@
 
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "base/banned.h"
 
 #define PEERS "raft/peers"

@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "base/num.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "sys/naming.h"
 #include "base/banned.h"
 

@@ -7,7 +7,7 @@
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "base/banned.h"
 
 /* A file that vanishes between listing and opening was compacted away: then the listing is made

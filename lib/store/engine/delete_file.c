@@ -15,7 +15,7 @@
 #include "format/tombstone_writer.h"
 #include "format/tsm_reader.h"
 #include "store/disk/influx_index.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/remains.h"
 #include "sys/map_budget.h"
 #include "base/banned.h"

@@ -2,7 +2,7 @@
 #ifndef TSM_STORE_DELETE_FILE_H
 #define TSM_STORE_DELETE_FILE_H
 
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/engine/delete.h"
 
 /* What a delete takes of a series. Zero it before the first key. */

@@ -15,7 +15,7 @@
 #include "base/time.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/influx_index.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/membership.h"
 #include "store/disk/misplaced.h"
 #include "base/banned.h"

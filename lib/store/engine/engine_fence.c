@@ -12,7 +12,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/engine/engine_fence.h"
 #include "base/banned.h"
 

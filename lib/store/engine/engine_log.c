@@ -17,7 +17,7 @@
 #include "format/influx_wal.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"
 #include "store/engine/log_deletes.h"

@@ -5,7 +5,7 @@
 #include "meta/meta_agreed.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "base/banned.h"
 
 struct opening {

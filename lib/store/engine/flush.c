@@ -15,7 +15,7 @@
 #include "base/sort.h"
 #include "meta/dense_guard.h"
 #include "store/disk/data_dir.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/engine/flush_batch.h"
 #include "base/banned.h"
 

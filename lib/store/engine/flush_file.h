@@ -4,7 +4,7 @@
 #define TSM_STORE_FLUSH_FILE_H
 
 #include "format/tsm_writer.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/shard_files.h"
 
 /* Files that are complete, but neither synced nor installed. */

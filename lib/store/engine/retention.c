@@ -7,7 +7,7 @@
 #include "store/disk/data_dir.h"
 #include "store/compact/file_set.h"
 #include "store/disk/data_lock.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/membership.h"
 #include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"

@@ -10,7 +10,7 @@
 #include "format/series_key.h"
 #include "format/tombstone_impl.h"
 #include "format/tsm_writer.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/inspect/repair_impl.h"
 #include "store/inspect/salvage.h"
 #include "store/inspect/verify_tsm.h"

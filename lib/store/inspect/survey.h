@@ -2,7 +2,7 @@
 #ifndef TSM_STORE_SURVEY_H
 #define TSM_STORE_SURVEY_H
 
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 
 /* As tsm_inventory_check(). TSM_ECORRUPT: the journal itself is damaged. */
 int tsm_survey_begin(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v,

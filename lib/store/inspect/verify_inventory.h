@@ -3,7 +3,7 @@
 #ifndef TSM_STORE_VERIFY_INVENTORY_H
 #define TSM_STORE_VERIFY_INVENTORY_H
 
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/inspect/verify.h"
 
 struct tsm_verify_listed {

@@ -16,7 +16,7 @@
 
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/disk/stamp.h"
+#include "store/inventory/stamp.h"
 #include "store/read/file_series.h"
 #include "store/read/shard_keys.h"
 #include "sys/map_budget.h"

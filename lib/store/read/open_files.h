@@ -12,7 +12,7 @@
 #include <stdatomic.h>
 
 #include "store/read/shard.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 
 struct tsm_open_file;
 

@@ -9,7 +9,7 @@
 #include "store/read/measurement.h"
 #include "store/read/shard_keys.h"
 #include "store/disk/evict.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "sys/map_budget.h"
 #include "base/banned.h"
 

@@ -13,7 +13,7 @@
 #include "meta/meta_db.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/folder_names.h"
-#include "store/disk/inventory.h"
+#include "store/inventory/inventory.h"
 #include "store/disk/misplaced.h"
 #include "base/banned.h"
 

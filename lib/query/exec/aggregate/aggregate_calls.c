@@ -1,0 +1,236 @@
+/* query/exec/aggregate/aggregate_calls.c: decides how each call of an aggregate is computed. */
+#include "query/exec/aggregate/aggregate.h"
+
+#include "base/alloc.h"
+#include "query/expr/value_sort.h"
+#include "base/banned.h"
+
+static bool any_series(const struct tsm_plan *p, size_t field)
+{
+    for (size_t u = 0; u < p->nunits; u++)
+        if (p->units[u].nseries && p->units[u].readable[field])
+            return true;
+    return false;
+}
+
+/* influxd's name for the iterator that gives the points of the first n steps. */
+static const char *iterator_name(struct tsm_run *r, const struct tsm_agg_call *k, size_t n)
+{
+    static const char *const types[] = {"float", "integer", "boolean", "string", "unsigned"};
+    static const char *const titles[] = {"Float", "Integer", "Boolean", "String", "Unsigned"};
+    const struct tsm_call *c = k->call;
+    enum tsm_type type = n ? c->steps[n - 1].in : k->type;
+    if (n == 0)
+        type = c->points;
+    if (n && tsm_function_row(c->steps[n - 1].fn)->result == TSM_RESULT_SAME)
+        return tsm_arena_printf(&r->plan->arena, "%s%s%sIterator", types[type],
+                                c->steps[n - 1].fn == TSM_FN_SAMPLE ? "Reduce" : "Stream",
+                                titles[type]);
+    return tsm_arena_printf(&r->plan->arena, "%s%sIterator", types[type],
+                            c->fn == TSM_FN_DISTINCT ? "Interval" : "Interrupt");
+}
+
+/* Checks that each function can take the type that it gets. */
+static int check_types(struct tsm_run *r, const struct tsm_agg_call *k, struct tsm_err *err)
+{
+    const struct tsm_call *c = k->call;
+    if (!tsm_function_takes(k->fn, k->type))
+        return tsm_err_set(err, TSM_EQUERY,
+                           "unsupported %s iterator type: *query.%sInterruptIterator",
+                           tsm_function_name(k->fn), k->type == TSM_STRING ? "string" : "boolean");
+    if (!tsm_function_takes(c->fn, k->type))
+        return tsm_err_set(err, TSM_EQUERY,
+                           "unsupported %s iterator type: *query.booleanReduceBooleanIterator",
+                           tsm_function_name(c->fn));
+    for (size_t i = 0; i < c->nsteps; i++) {
+        const struct tsm_function_row *row = tsm_function_row(c->steps[i].fn);
+        bool counted = i == 0 && c->fn == TSM_FN_SUM_HLL && c->points == TSM_UNSIGNED;
+        if (!counted && !tsm_function_takes(c->steps[i].fn, c->steps[i].in))
+            return tsm_err_set(err, TSM_EQUERY, "unsupported %s iterator type: *query.%s",
+                               row->iterator ? row->iterator : row->name, iterator_name(r, k, i));
+    }
+    return TSM_OK;
+}
+
+/* Finds the time range to read, within the shards that the statement reads. The arithmetic is
+ * influxd's: if the range has no lower bound, going back from there wraps around, and nothing is
+ * read at all. */
+static void find_range(struct tsm_agg_call *k, const struct tsm_compiled *c)
+{
+    bool all = k->call->before == TSM_ALL_BEFORE;
+    __int128 reach = tsm_compiled_reach(c, all ? (uint64_t)k->call->n : k->call->before);
+    k->from = k->call->has_from ? k->call->from
+              : c->descending   ? c->tmin
+                                : (int64_t)(uint64_t)reach;
+    k->to = c->descending ? (int64_t)(uint64_t)reach : c->tmax;
+    if (all) {
+        k->to = k->from > TSM_TIME_MIN && k->from <= c->tmin ? k->from - 1 : INT64_MIN;
+        k->from = TSM_TIME_MIN;
+    }
+    k->tmin = k->from < c->shard_tmin ? c->shard_tmin : k->from;
+    k->tmax = k->to > c->shard_tmax ? c->shard_tmax : k->to;
+}
+
+static void choose_values(struct tsm_agg *a, struct tsm_agg_call *k)
+{
+    const struct tsm_compiled *c = a->r->c;
+    bool interval = c->interval != 0, best = k->fn == TSM_FN_TOP || k->fn == TSM_FN_BOTTOM;
+    k->method = TSM_AGG_VALUES;
+    /* Of equal points influxd's heap keeps the one that it got first. What stands beside the point
+     * can show which one this is: see reduce_best(). With a LIMIT the heap only gets the first
+     * points. */
+    if (best && !c->stmt->limit && !c->stmt->offset && (a->r->shape->naux == 0 || !c->descending)) {
+        k->best = (size_t)k->call->n;
+        k->entered = a->r->shape->naux != 0;
+    }
+    k->ordered = k->fn == TSM_FN_MODE || k->fn == TSM_FN_RAW || (best && !k->best) ||
+                 (k->fn == TSM_FN_PERCENTILE && (k->visible || k->placed));
+    k->timed = k->ordered || interval || tsm_agg_sifts(k) || k->fn == TSM_FN_STDDEV;
+}
+
+/* influxd gives the groups of a subquery interval by interval. In each interval, their points are
+ * sorted by their own times. With several functions influxd loses rows because of this; here the
+ * points then come group by group. */
+static bool comes_by_time(const struct tsm_run *r, const struct tsm_call *c)
+{
+    if (!r->nested || !r->plan->outer || r->shape->ncalls > 1 || c->nsteps)
+        return false;
+    bool asked = r->in_order;
+    switch (c->fn) {
+    case TSM_FN_MIN:
+    case TSM_FN_MAX:
+    case TSM_FN_FIRST:
+    case TSM_FN_LAST:
+        /* over a subquery influxd needs no order for these functions */
+        return asked && (!r->subqueries || r->c->strict);
+    case TSM_FN_MODE:
+    case TSM_FN_TOP:
+    case TSM_FN_BOTTOM:
+        return asked;
+    case TSM_FN_PERCENTILE:
+        return true;
+    case TSM_FN_DISTINCT:
+        return !c->count_distinct;
+    default:
+        return false;
+    }
+}
+
+static int init_call(struct tsm_agg *a, size_t i, struct tsm_err *err)
+{
+    struct tsm_run *r = a->r;
+    const struct tsm_call *c = &r->shape->calls[i];
+    struct tsm_agg_call *k = &a->calls[i];
+    bool interval = r->c->interval != 0, selector = r->shape->selector && i == 0;
+    *k = (struct tsm_agg_call){
+        .call = c, .fn = c->fn, .field = c->index, .type = tsm_type_of(c->arg)};
+    k->formula = tsm_formula_of(r, i);
+    if (c->ntags)
+        k->fn = c->fn == TSM_FN_TOP ? TSM_FN_MAX : TSM_FN_MIN;
+    if (c->index == SIZE_MAX || !any_series(r->plan, c->index))
+        return TSM_OK;
+    int code = check_types(r, k, err);
+    if (code)
+        return code;
+    find_range(k, r->c);
+    if (k->tmin > k->tmax)
+        return TSM_OK;
+    if (c->before == TSM_ALL_BEFORE) {
+        k->method = TSM_AGG_ENDS;
+        k->own_time = true;
+        return TSM_OK;
+    }
+    k->own_time = selector && (!interval || c->outer == TSM_FN_TOP || c->outer == TSM_FN_BOTTOM ||
+                               c->outer == TSM_FN_SAMPLE);
+    k->visible = selector && (!interval || r->shape->naux);
+    k->by_time = comes_by_time(r, c);
+    k->placed = k->by_time && !k->own_time;
+    if (c->count_distinct || !tsm_function_folds(k->fn) ||
+        (k->fn == TSM_FN_STDDEV && r->no_moments)) {
+        choose_values(a, k);
+        return TSM_OK;
+    }
+    if ((k->fn == TSM_FN_FIRST || k->fn == TSM_FN_LAST) && !interval &&
+        !tsm_has_formulas_or_parts(r)) {
+        k->method = TSM_AGG_ENDS;
+        return TSM_OK;
+    }
+    k->method = TSM_AGG_FOLD;
+    k->dense = !tsm_function_needs_order(k->fn, selector && r->shape->naux > 0);
+    return TSM_OK;
+}
+
+int tsm_agg_init(struct tsm_agg *a, struct tsm_run *r, struct tsm_err *err)
+{
+    *a = (struct tsm_agg){.r = r, .ncalls = r->shape->ncalls};
+    a->calls = tsm_calloc(a->ncalls, sizeof *a->calls);
+    a->readers = tsm_calloc(r->jobs, sizeof *a->readers);
+    a->cursors = tsm_calloc(r->jobs, sizeof *a->cursors);
+    a->calculators = tsm_calloc(r->jobs, sizeof *a->calculators);
+    int code = TSM_OK;
+    for (size_t i = 0; i < a->ncalls && !code; i++)
+        code = init_call(a, i, err);
+    return code;
+}
+
+void tsm_agg_begin_thread(struct tsm_agg *a, unsigned thread)
+{
+    if (a->cursors[thread].scan)
+        return;
+    tsm_cursor_init(&a->cursors[thread]);
+    a->cursors[thread].control = a->r->plan->control;
+    a->readers[thread] = tsm_row_reader_new(a->r->plan, a->r->filters);
+    if (a->r->formulas)
+        a->calculators[thread] = tsm_calculator_new(a->r);
+}
+
+bool tsm_agg_can_slice(const struct tsm_run *r, const struct tsm_agg_call *c)
+{
+    return c->method == TSM_AGG_VALUES && !r->formulas &&
+           (r->c->interval || c->fn == TSM_FN_RAW || tsm_agg_sifts(c));
+}
+
+size_t tsm_agg_reduction_bytes(const struct tsm_agg_call *c)
+{
+    if (c->method != TSM_AGG_VALUES) /* the sums, and their copies when points are joined */
+        return c->fn == TSM_FN_STDDEV ? 3 * TSM_MOMENTS_BYTES : 0;
+    if (!c->timed)
+        return sizeof(union tsm_num);
+    if (c->fn == TSM_FN_RAW) /* for the order, and for the result */
+        return sizeof(struct tsm_row_ref) + sizeof(int64_t) + sizeof(union tsm_num);
+    return c->fn == TSM_FN_STDDEV ? sizeof(struct tsm_row_ref) + sizeof(union tsm_num)
+                                  : sizeof(struct tsm_row_ref) + sizeof(struct tsm_value_item);
+}
+
+void tsm_agg_keep_all(struct tsm_agg_call *c)
+{
+    c->ordered = c->ordered || c->best;
+    c->best = 0;
+    c->entered = false;
+}
+
+struct tsm_agg_state *tsm_agg_states_new(const struct tsm_agg *a)
+{
+    struct tsm_agg_state *s = tsm_calloc(a->ncalls, sizeof *s);
+    for (size_t i = 0; i < a->ncalls; i++) {
+        const struct tsm_agg_call *c = &a->calls[i];
+        s[i] = (struct tsm_agg_state){
+            .fn = c->fn, .type = c->type, .values = c->method == TSM_AGG_VALUES, .timed = c->timed};
+    }
+    return s;
+}
+
+void tsm_agg_release(struct tsm_agg *a)
+{
+    for (size_t i = 0; i < a->r->jobs; i++) {
+        tsm_row_reader_free(a->readers[i]);
+        tsm_calculator_free(a->calculators[i]);
+        if (a->cursors[i].scan)
+            tsm_cursor_release(&a->cursors[i]);
+    }
+    tsm_free(a->readers);
+    tsm_free(a->cursors);
+    tsm_free(a->calculators);
+    tsm_free(a->calls);
+    tsm_free(a->reach);
+}

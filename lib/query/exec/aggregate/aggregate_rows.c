@@ -1,0 +1,838 @@
+/* query/exec/aggregate/aggregate_rows.c: joins the points of a group's calls to rows. */
+#include "query/exec/aggregate/aggregate_rows.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+#include "base/account.h"
+#include "base/alloc.h"
+#include "base/sort.h"
+#include "base/time.h"
+#include "query/exec/part_groups.h"
+#include "query/exec/aggregate/top_bottom.h"
+#include "query/exec/aggregate/steps.h"
+#include "query/exec/run.h"
+#include "base/banned.h"
+
+enum { OUT_ROWS = 4096, POINTS_AT_ONCE = 1024 };
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+static size_t ninputs(const struct tsm_agg_rows *k)
+{
+    return k->r->shape->naux + k->r->shape->ncalls;
+}
+
+static enum tsm_type input_type(const struct tsm_agg_rows *k, size_t i)
+{
+    const struct tsm_shape *s = k->r->shape;
+    return i < s->naux ? s->aux[i].vec : s->calls[i - s->naux].out;
+}
+
+/* The head of the group's series. It does not have the tags that only top() or bottom() names. */
+static struct tsm_series_head head_of(struct tsm_agg_rows *k, const struct tsm_plan_group *g)
+{
+    struct tsm_series_head head = tsm_group_head(k->r, g);
+    if (!k->r->plan->grouped)
+        return head;
+    size_t n = 0;
+    for (size_t i = 0; i < head.ntags; i++)
+        if (k->r->plan->grouped[i])
+            k->tags[n++] = head.tags[i];
+    head.tags = k->tags;
+    head.ntags = n;
+    return head;
+}
+
+static int flush(struct tsm_agg_rows *k, struct tsm_err *err)
+{
+    /* a feed may have stopped because the query must end */
+    int code = tsm_control_check(k->r->plan->control, 0, err);
+    if (code || k->n == 0)
+        return code;
+    for (size_t i = 0; i < ninputs(k); i++) {
+        k->output.inputs[i] = (struct tsm_cells){.type = input_type(k, i)};
+        k->output.inputs[i].v.p = k->values[i];
+        k->output.inputs[i].nulls = k->missing[i] ? k->nulls[i] : NULL;
+        k->missing[i] = 0;
+    }
+    for (size_t i = 0; i < k->r->c->nparts; i++) {
+        int64_t *values = k->parts + i * k->most;
+        tsm_parts_values(k->r, i, k->series, k->n, values);
+        k->output.inputs[ninputs(k) + i] = (struct tsm_cells){.type = TSM_INTEGER, .v.i = values};
+    }
+    code = tsm_run_columns(&k->output, k->space, k->t, k->n, err);
+    if (!code)
+        code = tsm_run_give(k->r, k->output.cells, k->n, k->any_filled ? k->filled : NULL,
+                            k->series, err);
+    k->any_filled = false;
+    k->n = 0;
+    return code;
+}
+
+static void put(struct tsm_agg_rows *k, size_t i)
+{
+    const struct tsm_agg_cell *c = &k->cells[i];
+    enum tsm_type type = input_type(k, i);
+    /* For the functions of an outer SELECT, a NaN is a value. */
+    bool null = !c->set || (type == TSM_FLOAT && isnan(c->v.f) && !k->r->nested);
+    k->nulls[i][k->n] = null;
+    k->missing[i] += null;
+    k->filled[i][k->n] = !c->set && c->number;
+    k->any_filled = k->any_filled || k->filled[i][k->n];
+    switch (type) {
+    case TSM_BOOLEAN:
+        ((uint8_t *)k->values[i])[k->n] = (uint8_t)(c->set && c->v.u);
+        break;
+    case TSM_STRING:
+        ((struct tsm_str *)k->values[i])[k->n] = c->set ? *c->v.s : (struct tsm_str){0};
+        break;
+    case TSM_NONE:
+        break;
+    default:
+        ((union tsm_num *)k->values[i])[k->n] = c->set ? c->v : (union tsm_num){0};
+        break;
+    }
+}
+
+/* Sets what an input shows when it has no value. fill(previous) keeps the value before,
+ * fill(number) gives the number, all others give nothing. */
+static void set_default(struct tsm_agg_rows *k, size_t i)
+{
+    enum tsm_fill fill = k->r->c->fill;
+    if (fill == TSM_FILL_PREVIOUS && !k->r->c->carry)
+        return;
+    k->cells[i].number = fill == TSM_FILL_NUMBER;
+    k->cells[i].set = k->cells[i].number &&
+                      tsm_fill_number(k->r->c->stmt->fill_value, input_type(k, i), &k->cells[i].v);
+}
+
+/* The same if that is not for lack of points. Then a strict statement fills nothing in. */
+static void set_missing(struct tsm_agg_rows *k, size_t i)
+{
+    if (k->r->c->strict)
+        k->cells[i] = (struct tsm_agg_cell){0};
+    else
+        set_default(k, i);
+}
+
+const struct tsm_str *tsm_agg_rows_text(struct tsm_agg_rows *k, struct tsm_str s)
+{
+    struct tsm_str *copy = tsm_arena_alloc(&k->text, sizeof *copy);
+    *copy = tsm_arena_str(&k->text, s);
+    return copy;
+}
+
+static int fetch(struct tsm_agg_rows *k, size_t i, const struct tsm_agg_origin *o,
+                 struct tsm_err *err)
+{
+    bool found;
+    union tsm_num v;
+    int code = tsm_agg_value_beside(k->r, i, o, &k->cursor, &k->text, &v, &found, err);
+    if (!code && found)
+        k->cells[i] = (struct tsm_agg_cell){v, true, false};
+    else if (!code)
+        set_missing(k, i);
+    return code;
+}
+
+static int set_aux(struct tsm_agg_rows *k, const struct tsm_agg_origin *o, struct tsm_err *err)
+{
+    int code = TSM_OK;
+    for (size_t i = 0; i < k->r->shape->naux && !code; i++) {
+        if (o)
+            code = fetch(k, i, o, err);
+        else
+            set_default(k, i);
+    }
+    return code;
+}
+
+/* The points of one call in several groups, in the order in which influxd's iterator gives them. */
+struct tsm_agg_sequence {
+    struct tsm_agg_result all;
+    uint32_t *group; /* per point */
+    size_t at;       /* where the next points of one group begin */
+    struct tsm_agg_result run;
+};
+
+/* Gets more points of the call's steps, when all earlier ones have been used and more are
+ * needed. */
+static int more_points(struct tsm_agg_feed *f, struct tsm_err *err)
+{
+    f->steps->out.n = 0;
+    if (f->steps->ended || tsm_limit_full(&f->stream.limit))
+        return TSM_OK;
+    int code = tsm_agg_steps_take(f->steps, POINTS_AT_ONCE, err);
+    f->stream.at = 0;
+    f->stream.done = false;
+    f->more = !code && tsm_fill_next(&f->stream, &f->row);
+    return code;
+}
+
+static int next_row(struct tsm_agg_rows *k, size_t call, struct tsm_agg_feed *f,
+                    struct tsm_err *err)
+{
+    f->more = tsm_fill_next(&f->stream, &f->row);
+    while (f->steps && !f->more) {
+        int code = more_points(f, err);
+        if (code || f->steps->out.n == 0)
+            return code;
+    }
+    struct tsm_agg_sequence *s = f->sequence;
+    while (s && !f->more && s->at < s->all.n) {
+        size_t from = s->at, to = from + 1;
+        while (to < s->all.n && s->group[to] == s->group[from])
+            to++;
+        s->run = (struct tsm_agg_result){
+            .t = s->all.t + from, .v = s->all.v + from, .n = to - from};
+        if (s->all.origins)
+            s->run.origins = s->all.origins + from;
+        s->at = to;
+        f->group = s->group[from];
+        tsm_fill_begin(&f->stream, k->r, &k->agg.calls[call], &s->run);
+        f->more = tsm_fill_next(&f->stream, &f->row);
+    }
+    return TSM_OK;
+}
+
+/* Whether the row of x comes before that of y. Groups are compared first, then times. */
+static bool comes_before(const struct tsm_agg_rows *k, const struct tsm_agg_feed *x,
+                         const struct tsm_agg_feed *y)
+{
+    if (k->r->c->descending)
+        return x->group != y->group ? x->group > y->group : x->row.t > y->row.t;
+    return x->group != y->group ? x->group < y->group : x->row.t < y->row.t;
+}
+
+static const struct tsm_agg_feed *first_feed(const struct tsm_agg_rows *k,
+                                             const struct tsm_agg_feed *feeds)
+{
+    const struct tsm_agg_feed *first = NULL;
+    for (size_t c = 0; c < k->r->shape->ncalls; c++)
+        if (feeds[c].more && (!first || comes_before(k, &feeds[c], first)))
+            first = &feeds[c];
+    return first;
+}
+
+/* Adds a row to the batch: that of the next time among all calls. */
+static int join_row(struct tsm_agg_rows *k, struct tsm_agg_feed *feeds,
+                    const struct tsm_agg_feed *first, struct tsm_err *err)
+{
+    const struct tsm_shape *s = k->r->shape;
+    int64_t t = first->row.t;
+    uint32_t group = first->group;
+    k->t[k->n] = t;
+    k->series[k->n] = k->current;
+    for (size_t c = 0; c < s->ncalls; c++) {
+        struct tsm_agg_cell *cell = &k->cells[s->naux + c];
+        if (!s->calls[c].known)
+            continue;
+        if (!feeds[c].more || feeds[c].row.t != t || feeds[c].group != group) {
+            bool filled = !s->calls[c].nsteps && tsm_call_is_filled(&s->calls[c]);
+            (filled ? set_default : set_missing)(k, s->naux + c);
+            continue;
+        }
+        const struct tsm_fill_row *row = &feeds[c].row;
+        if (row->null)
+            set_default(k, s->naux + c);
+        else
+            *cell = (struct tsm_agg_cell){row->v, true, false};
+        int code = s->naux ? set_aux(k, row->origin, err) : TSM_OK;
+        if (!code)
+            code = next_row(k, c, &feeds[c], err);
+        if (code)
+            return code;
+    }
+    for (size_t i = 0; i < ninputs(k); i++)
+        put(k, i);
+    k->n++;
+    return TSM_OK;
+}
+
+/*
+ * Handles gaps, which are intervals for which percentile() has no point. The reader of influxd's
+ * iterator takes a gap for the end. If there have been rows since the last gap, it tries once more.
+ * So the answer ends at two gaps in a row, or at a gap at the start.
+ *
+ * With fill(), each gap uses up one of the rows that are being filled in. It is only seen if none
+ * is left, between two groups.
+ */
+static void heed_gaps(struct tsm_agg_rows *k, struct tsm_agg_result *res)
+{
+    const struct tsm_compiled *c = k->r->c;
+    enum tsm_function fn = k->agg.calls[0].call->outer;
+    if (k->r->shape->ncalls != 1 || (fn != TSM_FN_PERCENTILE && fn != TSM_FN_HOLT_WINTERS &&
+                                     fn != TSM_FN_HOLT_WINTERS_WITH_FIT))
+        return;
+    k->gaps += res->lead_gaps;
+    bool filling = fn == TSM_FN_PERCENTILE && c->interval && c->fill != TSM_FILL_NONE;
+    uint64_t seen = k->gaps > k->rows_after ? k->gaps - k->rows_after : 0;
+    if (seen > k->any_rows) {
+        k->ended = true;
+        res->n = 0;
+    } else if (!filling && res->broken_at != SIZE_MAX) {
+        k->ended = true;
+        res->n = res->broken_at;
+    }
+    if (res->n == 0)
+        return;
+    k->any_rows = 1;
+    k->gaps = filling ? 0 : res->gaps;
+    int64_t last = tsm_window_at(c, c->descending ? c->tmin : c->tmax).start,
+            t = res->t[res->n - 1];
+    if (filling && (!c->descending || c->tmin != TSM_TIME_MIN))
+        k->rows_after = (uint64_t)(c->descending ? tsm_windows_between(c, last, t)
+                                                 : tsm_windows_between(c, t, last));
+}
+
+/* The same for a percentile() below a transform, which does not try once more. This group and those
+ * after it get no points. */
+static void heed_ends(struct tsm_agg_rows *k, size_t call, struct tsm_agg_result *res)
+{
+    struct over *over = &k->over[call];
+    if (k->agg.calls[call].call->nsteps == 0)
+        return;
+    if (k->agg.calls[call].fn == TSM_FN_PERCENTILE && res->lead_gaps > over->rows_after)
+        over->is = true;
+    if (over->is)
+        res->n = 0;
+    over->is = over->is || res->ends;
+    over->rows_after = res->after;
+}
+
+uint32_t tsm_agg_rows_number(struct tsm_agg_rows *k, const struct tsm_plan_group *g)
+{
+    struct tsm_series_head head = head_of(k, g);
+    return k->r->out->series(k->r->out, &head);
+}
+
+static int end_series(struct tsm_agg_rows *k, struct tsm_err *err)
+{
+    return k->r->out->end_series(k->r->out, err);
+}
+
+static void clear_cells(struct tsm_agg_rows *k)
+{
+    for (size_t i = 0; i < ninputs(k); i++)
+        k->cells[i] = (struct tsm_agg_cell){0};
+}
+
+static int begin_feed(struct tsm_agg_rows *k, size_t call, const struct tsm_agg_result *points,
+                      struct tsm_agg_feed *f, struct tsm_err *err)
+{
+    const struct tsm_agg_call *c = &k->agg.calls[call];
+    *f = (struct tsm_agg_feed){0};
+    if (points->before_steps) {
+        f->steps = tsm_alloc(sizeof *f->steps);
+        tsm_agg_steps_begin(f->steps, k->r, c, points, 0);
+    }
+    tsm_fill_begin(&f->stream, k->r, c, f->steps ? &f->steps->out : points);
+    return next_row(k, call, f, err);
+}
+
+static void end_feed(struct tsm_agg_feed *f)
+{
+    if (f->steps)
+        tsm_agg_steps_end(f->steps);
+    tsm_free(f->steps);
+}
+
+static int give_group(struct tsm_agg_rows *k, const struct tsm_plan_group *g,
+                      struct tsm_agg_group *results, struct tsm_err *err)
+{
+    size_t ncalls = k->r->shape->ncalls;
+    struct tsm_agg_feed few[8], *feeds = ncalls > 8 ? tsm_calloc(ncalls, sizeof *feeds) : few;
+    for (size_t c = 0; c < ncalls; c++)
+        heed_ends(k, c, &results->results[c]);
+    heed_gaps(k, &results->results[0]);
+    clear_cells(k);
+    int code = TSM_OK;
+    size_t begun = 0;
+    while (begun < ncalls && !code) {
+        code = begin_feed(k, begun, &results->results[begun], &feeds[begun], err);
+        begun++;
+    }
+    const struct tsm_agg_feed *first;
+    k->current = tsm_agg_rows_number(k, g);
+    while (!code && (first = first_feed(k, feeds))) {
+        code = join_row(k, feeds, first, err);
+        if (!code && k->n == k->most)
+            code = flush(k, err);
+    }
+    if (!code)
+        code = flush(k, err);
+    if (!code)
+        code = end_series(k, err);
+    for (size_t c = 0; c < begun; c++)
+        end_feed(&feeds[c]);
+    if (feeds != few)
+        tsm_free(feeds);
+    return code;
+}
+
+/* ---- a group, piece by piece ----------------------------------------------------------------- */
+
+bool tsm_agg_rows_in_pieces(const struct tsm_agg_rows *k)
+{
+    const struct tsm_run *r = k->r;
+    const struct tsm_call *c = r->shape->calls;
+    if (r->shape->ncalls != 1 || r->shape->naux || r->plan->outer || r->plan->grouped ||
+        k->agg.calls[0].method != TSM_AGG_VALUES)
+        return false;
+    if (c->fn == TSM_FN_RAW)
+        return r->c->interval == 0;
+    return c->fn == TSM_FN_DISTINCT && !c->count_distinct && c->nsteps == 0;
+}
+
+static int give_piece(struct tsm_agg_rows *k, struct tsm_agg_feed *feed, struct tsm_err *err)
+{
+    int code = TSM_OK;
+    feed->stream.at = 0;
+    feed->more = tsm_fill_next(&feed->stream, &feed->row);
+    while (!code && feed->more) {
+        code = join_row(k, feed, feed, err);
+        if (!code && k->n == k->most)
+            code = flush(k, err);
+    }
+    if (!code)
+        code = flush(k, err);
+    feed->stream.done = tsm_limit_full(&feed->stream.limit); /* for good only then */
+    return code;
+}
+
+int tsm_agg_rows_piece(struct tsm_agg_rows *k, struct tsm_agg_pieces *p,
+                       const struct tsm_plan_group *g, struct tsm_agg_result *points,
+                       struct tsm_err *err)
+{
+    if (points->n < k->most)
+        return TSM_OK;
+    if (!p->begun) {
+        clear_cells(k);
+        k->current = tsm_agg_rows_number(k, g);
+        tsm_fill_begin(&p->feed.stream, k->r, &k->agg.calls[0], points);
+        p->begun = true;
+    }
+    int code = give_piece(k, &p->feed, err);
+    points->n = 0;
+    tsm_arena_release(&points->text);
+    return code;
+}
+
+int tsm_agg_rows_last_piece(struct tsm_agg_rows *k, struct tsm_agg_pieces *p, struct tsm_err *err)
+{
+    int code = give_piece(k, &p->feed, err);
+    return code ? code : end_series(k, err);
+}
+
+/* ---- points one by one ----------------------------------------------------------------------- */
+
+static int next_group(struct tsm_agg_rows *k, const struct tsm_plan_group *g, uint32_t number,
+                      struct tsm_err *err)
+{
+    int code = TSM_OK;
+    if (!k->r->out->mixed) {
+        code = flush(k, err);
+        if (!code)
+            code = end_series(k, err);
+    }
+    clear_cells(k);
+    k->group = g;
+    k->limit = tsm_limit_of(k->r->c->stmt);
+    k->current = number;
+    return code;
+}
+
+int tsm_agg_rows_point(struct tsm_agg_rows *k, const struct tsm_plan_group *g, uint32_t number,
+                       int64_t t, union tsm_num v, struct tsm_err *err)
+{
+    int code = g == k->group ? TSM_OK : next_group(k, g, number, err);
+    if (code || !tsm_limit_pass(&k->limit))
+        return code;
+    size_t call = k->r->shape->naux;
+    k->t[k->n] = t;
+    k->series[k->n] = k->current;
+    k->cells[call] = (struct tsm_agg_cell){v, true, false};
+    for (size_t i = 0; i < ninputs(k); i++)
+        put(k, i);
+    k->n++;
+    return k->n == k->most ? flush(k, err) : TSM_OK;
+}
+
+int tsm_agg_rows_points_end(struct tsm_agg_rows *k, struct tsm_err *err)
+{
+    int code = flush(k, err);
+    return code ? code : next_group(k, NULL, 0, err);
+}
+
+/* ---- groups of a subquery that the query around it does not tell apart ----------------------- */
+
+struct place {      /* of a point */
+    int64_t key;    /* start of the interval; made so that it ascends in the order of the answer */
+    uint32_t group; /* counted from the end if that is descending */
+    uint32_t row;
+};
+
+static int compare_places(const void *x, const void *y)
+{
+    const struct place *a = x, *b = y;
+    if (a->key != b->key)
+        return a->key < b->key ? -1 : 1;
+    if (a->group != b->group)
+        return a->group < b->group ? -1 : 1;
+    return a->row < b->row ? -1 : a->row > b->row;
+}
+
+struct timed { /* a point with its interval */
+    int64_t own;
+    struct place place;
+};
+
+static int compare_timed(const void *x, const void *y)
+{
+    const struct timed *a = x, *b = y;
+    if (a->own != b->own)
+        return a->own < b->own ? -1 : 1;
+    return compare_places(&a->place, &b->place);
+}
+
+/* Puts the points of several groups into one sequence. */
+struct sequencer {
+    const struct tsm_agg_group *results;
+    size_t ngroups, call;
+    bool down, backwards; /* whether the answer is descending; whether its groups are */
+    struct place *places;
+    size_t n;
+};
+
+static uint32_t group_at(const struct sequencer *q, const struct place *p)
+{
+    return q->backwards ? (uint32_t)(q->ngroups - 1 - p->group) : p->group;
+}
+
+static const struct tsm_agg_result *result_at(const struct sequencer *q, const struct place *p)
+{
+    return &q->results[group_at(q, p)].results[q->call];
+}
+
+/* Sorts the points of each interval by their own times. */
+static void order_by_time(struct sequencer *q)
+{
+    struct timed *t = tsm_realloc_array(NULL, q->n + 1, sizeof *t);
+    for (size_t from = 0, to; from < q->n; from = to) {
+        for (to = from; to < q->n && q->places[to].key == q->places[from].key; to++) {
+            const struct tsm_agg_result *r = result_at(q, &q->places[to]);
+            int64_t own = r->own ? r->own[q->places[to].row] : r->t[q->places[to].row];
+            t[to - from] = (struct timed){q->down ? ~own : own, q->places[to]};
+        }
+        tsm_sort(t, to - from, sizeof *t, compare_timed);
+        for (size_t i = from; i < to; i++)
+            q->places[i] = t[i - from].place;
+    }
+    tsm_free(t);
+}
+
+static void fill_sequence(const struct sequencer *q, bool origins, struct tsm_agg_sequence *s)
+{
+    s->all.n = q->n;
+    s->all.t = tsm_realloc_array(NULL, q->n + 1, sizeof *s->all.t);
+    s->all.v = tsm_realloc_array(NULL, q->n + 1, sizeof *s->all.v);
+    s->all.origins = origins ? tsm_realloc_array(NULL, q->n + 1, sizeof *s->all.origins) : NULL;
+    s->group = tsm_realloc_array(NULL, q->n + 1, sizeof *s->group);
+    for (size_t i = 0; i < q->n; i++) {
+        const struct place *p = &q->places[i];
+        const struct tsm_agg_result *r = result_at(q, p);
+        s->all.t[i] = r->t[p->row];
+        s->all.v[i] = r->v[p->row];
+        if (origins)
+            s->all.origins[i] = r->origins[p->row];
+        s->group[i] = group_at(q, p);
+    }
+}
+
+/* The sequence goes interval by interval. In each interval, the points come group by group, or by
+ * their own times. A forecast counts as one interval. A transform of a field's values gives points
+ * at the times of these values. */
+static void make_sequence(const struct tsm_agg_rows *k, size_t call,
+                          const struct tsm_agg_group *results, size_t n, struct tsm_agg_sequence *s)
+{
+    const struct tsm_compiled *c = k->r->c;
+    const struct tsm_agg_call *agg = &k->agg.calls[call];
+    /* a forecast only comes when everything has been read */
+    enum tsm_function outer = agg->call->outer;
+    bool at_end = outer == TSM_FN_HOLT_WINTERS || outer == TSM_FN_HOLT_WINTERS_WITH_FIT;
+    bool raw = agg->fn == TSM_FN_RAW, origins = false, sorted = true;
+    struct sequencer q = {.results = results, .ngroups = n, .call = call, .down = c->descending};
+    q.backwards = q.down && !raw;
+    size_t total = 0;
+    for (size_t g = 0; g < n; g++) {
+        total += results[g].results[call].n;
+        origins = origins || results[g].results[call].origins;
+    }
+    q.places = tsm_realloc_array(NULL, total + 1, sizeof *q.places);
+    for (uint32_t g = 0; g < n; g++) {
+        const struct tsm_agg_result *r = &results[g].results[call];
+        for (uint32_t i = 0; i < r->n; i++) {
+            int64_t key = at_end ? 0 : raw ? r->t[i] : tsm_window_at(c, r->t[i]).start;
+            struct place p = {q.down ? ~key : key, q.backwards ? (uint32_t)(n - 1 - g) : g, i};
+            sorted = sorted && (q.n == 0 || compare_places(&q.places[q.n - 1], &p) <= 0);
+            q.places[q.n++] = p;
+        }
+    }
+    if (!sorted)
+        tsm_sort(q.places, total, sizeof *q.places, compare_places);
+    if (at_end || agg->by_time)
+        order_by_time(&q);
+    fill_sequence(&q, origins, s);
+    tsm_free(q.places);
+}
+
+static int give_sequences(struct tsm_agg_rows *k, struct tsm_agg_feed *feeds,
+                          const uint32_t *numbers, struct tsm_err *err)
+{
+    int code = TSM_OK;
+    bool any = false;
+    uint32_t group = 0;
+    const struct tsm_agg_feed *first;
+    while (!code && (first = first_feed(k, feeds))) {
+        if (!any || first->group != group)
+            clear_cells(k);
+        any = true;
+        group = first->group;
+        k->current = numbers[group];
+        code = join_row(k, feeds, first, err);
+        if (!code && k->n == k->most)
+            code = flush(k, err);
+    }
+    return code ? code : flush(k, err);
+}
+
+static int give_interleaved(struct tsm_agg_rows *k, const struct tsm_plan_group *const *groups,
+                            const struct tsm_agg_group *results, size_t n, struct tsm_err *err)
+{
+    size_t ncalls = k->r->shape->ncalls;
+    struct tsm_agg_feed *feeds = tsm_calloc(ncalls, sizeof *feeds);
+    struct tsm_agg_sequence *sequences = tsm_calloc(ncalls, sizeof *sequences);
+    uint32_t *numbers = tsm_realloc_array(NULL, n, sizeof *numbers);
+    for (size_t g = 0; g < n; g++)
+        numbers[g] = tsm_agg_rows_number(k, groups[g]);
+    int code = TSM_OK;
+    for (size_t c = 0; c < ncalls && !code; c++) {
+        make_sequence(k, c, results, n, &sequences[c]);
+        feeds[c].sequence = &sequences[c];
+        feeds[c].stream.done = true;
+        code = next_row(k, c, &feeds[c], err);
+    }
+    if (!code)
+        code = give_sequences(k, feeds, numbers, err);
+    for (size_t c = 0; c < ncalls; c++) {
+        tsm_agg_result_release(&sequences[c].all);
+        tsm_free(sequences[c].group);
+    }
+    tsm_free(numbers);
+    tsm_free(sequences);
+    tsm_free(feeds);
+    return code;
+}
+
+/* ---- such groups, filled in ------------------------------------------------------------------ */
+
+struct filled {                 /* a group */
+    struct tsm_agg_feed *feeds; /* per call */
+    struct tsm_agg_cell *cells; /* what its columns show */
+    const struct tsm_agg_feed *first;
+    uint32_t number;
+};
+
+static bool fills_in(const struct tsm_agg_rows *k, const struct tsm_agg_group *results, size_t n)
+{
+    /* Transforms have been filled in before. But where one has a point and another has none, the
+     * row is filled in, too, so a group's row must not come in parts. */
+    const struct tsm_compiled *q = k->r->c;
+    bool fills = k->r->shape->ncalls > 1 && q->interval &&
+                 (q->fill == TSM_FILL_NUMBER || q->fill == TSM_FILL_PREVIOUS);
+    for (size_t c = 0; c < k->r->shape->ncalls; c++) {
+        for (size_t g = 0; g < n && !fills; g++) {
+            struct tsm_fill_stream s;
+            tsm_fill_begin(&s, k->r, &k->agg.calls[c], &results[g].results[c]);
+            fills = s.filling;
+        }
+    }
+    return fills;
+}
+
+/* The time of the next interval in which a group has a row. False: there is none. */
+static bool next_interval(const struct tsm_agg_rows *k, const struct filled *f, size_t n,
+                          int64_t *t)
+{
+    bool any = false;
+    for (size_t g = 0; g < n; g++) {
+        if (!f[g].first)
+            continue;
+        int64_t x = f[g].first->row.t;
+        if (!any || (k->r->c->descending ? x > *t : x < *t))
+            *t = x;
+        any = true;
+    }
+    return any;
+}
+
+static int give_interval(struct tsm_agg_rows *k, struct filled *f, int64_t t, struct tsm_err *err)
+{
+    int code = TSM_OK;
+    k->cells = f->cells;
+    k->current = f->number;
+    while (!code && f->first && f->first->row.t == t) {
+        code = join_row(k, f->feeds, f->first, err);
+        if (!code && k->n == k->most)
+            code = flush(k, err);
+        f->first = first_feed(k, f->feeds);
+    }
+    return code;
+}
+
+/* Fills in each group by itself, and gives the rows interval by interval. influxd fills in between
+ * any two points that follow each other. These are from different groups, so influxd gives many
+ * rows for one interval. */
+static int give_filled(struct tsm_agg_rows *k, const struct tsm_plan_group *const *groups,
+                       const struct tsm_agg_group *results, size_t n, struct tsm_err *err)
+{
+    size_t ncalls = k->r->shape->ncalls;
+    struct tsm_agg_cell *own = k->cells;
+    struct tsm_agg_cell *cells = tsm_calloc(n * ninputs(k), sizeof *cells);
+    struct tsm_agg_feed *feeds = tsm_calloc(n * ncalls, sizeof *feeds);
+    struct filled *f = tsm_calloc(n, sizeof *f);
+    int code = TSM_OK;
+    for (size_t g = 0; g < n && !code; g++) {
+        f[g] = (struct filled){feeds + g * ncalls, cells + g * ninputs(k), NULL,
+                               tsm_agg_rows_number(k, groups[g])};
+        for (size_t c = 0; c < ncalls && !code; c++)
+            code = begin_feed(k, c, &results[g].results[c], &f[g].feeds[c], err);
+        f[g].first = first_feed(k, f[g].feeds);
+    }
+    for (int64_t t; !code && next_interval(k, f, n, &t);)
+        for (size_t i = 0; i < n && !code; i++)
+            code = give_interval(k, &f[k->r->c->descending ? n - 1 - i : i], t, err);
+    k->cells = own;
+    for (size_t i = 0; i < n * ncalls; i++)
+        end_feed(&feeds[i]);
+    tsm_free(f);
+    tsm_free(feeds);
+    tsm_free(cells);
+    return code ? code : flush(k, err);
+}
+
+/* ---- all of it ------------------------------------------------------------------------------- */
+
+static bool same_series(const struct tsm_agg_rows *k, const struct tsm_plan_group *x,
+                        const struct tsm_plan_group *y)
+{
+    for (size_t i = 0; i < k->r->plan->ndimensions; i++)
+        if (k->r->plan->grouped[i] && !tsm_str_eq(x->tags[i].value, y->tags[i].value))
+            return false;
+    return true;
+}
+
+static int give_several(struct tsm_agg_rows *k, const struct tsm_plan_group *const *groups,
+                        const struct tsm_agg_group *results, size_t n, struct tsm_err *err)
+{
+    const struct tsm_compiled *c = k->r->c;
+    return (c->whole_rows && c->interval) || (c->strict && c->ncalls > 1) || fills_in(k, results, n)
+               ? give_filled(k, groups, results, n, err)
+               : give_interleaved(k, groups, results, n, err);
+}
+
+/* Joins the groups that differ only in the tags of top() or bottom(). */
+static int give_combined(struct tsm_agg_rows *k, const struct tsm_plan_group *const *groups,
+                         struct tsm_agg_group *results, size_t n, struct tsm_err *err)
+{
+    struct tsm_agg_result *all = tsm_calloc(n, sizeof *all), *parts = tsm_calloc(n, sizeof *parts);
+    struct tsm_agg_group *whole = tsm_calloc(n, sizeof *whole);
+    const struct tsm_plan_group **heads = tsm_calloc(n, sizeof *heads);
+    size_t m = 0;
+    for (size_t i = 0, end; i < n; i = end, m++) {
+        for (end = i; end < n && same_series(k, groups[i], groups[end]); end++)
+            parts[end - i] = results[end].results[0];
+        all[m].broken_at = SIZE_MAX;
+        tsm_agg_combine_best(k->r, &k->agg.calls[0], parts, end - i, &all[m]);
+        whole[m].results = &all[m];
+        heads[m] = groups[i];
+    }
+    int code = m == 1 ? give_group(k, heads[0], whole, err) : give_several(k, heads, whole, m, err);
+    for (size_t i = 0; i < m; i++)
+        tsm_agg_result_release(&all[i]);
+    tsm_free(heads);
+    tsm_free(whole);
+    tsm_free(parts);
+    tsm_free(all);
+    return code;
+}
+
+int tsm_agg_rows_give(struct tsm_agg_rows *k, const struct tsm_plan_group *const *groups,
+                      struct tsm_agg_group *results, size_t n, struct tsm_err *err)
+{
+    int code = TSM_OK;
+    for (size_t i = 0; i < n && k->r->c->carry; i++)
+        tsm_fill_carry(k->r->shape, results[i].results);
+    if (k->r->plan->grouped && n)
+        code = give_combined(k, groups, results, n, err);
+    else if (n == 1)
+        code = give_group(k, groups[0], results, err);
+    else if (n)
+        code = give_several(k, groups, results, n, err);
+    tsm_arena_release(&k->text);
+    return code;
+}
+
+int tsm_agg_rows_init(struct tsm_agg_rows *k, struct tsm_run *r, struct tsm_err *err)
+{
+    *k = (struct tsm_agg_rows){.r = r};
+    int code = tsm_agg_init(&k->agg, r, err);
+    size_t n = ninputs(k);
+    tsm_run_output_init(&k->output, r->shape);
+    k->space = tsm_program_space_new();
+    tsm_cursor_init(&k->cursor);
+    k->cursor.control = r->plan->control;
+    k->cells = tsm_calloc(n, sizeof *k->cells);
+    k->over = tsm_calloc(r->shape->ncalls, sizeof *k->over);
+    k->values = tsm_calloc(n, sizeof *k->values);
+    k->nulls = tsm_calloc(n, sizeof *k->nulls);
+    k->filled = tsm_calloc(n, sizeof *k->filled);
+    k->missing = tsm_calloc(n, sizeof *k->missing);
+    k->most = tsm_run_batch_rows(r, n, OUT_ROWS);
+    k->t = tsm_realloc_array(NULL, k->most, sizeof *k->t);
+    k->parts = tsm_realloc_array(NULL, k->most * r->c->nparts + 1, sizeof *k->parts);
+    k->tags = tsm_calloc(r->plan->ndimensions + 1, sizeof *k->tags);
+    k->series = tsm_realloc_array(NULL, k->most, sizeof *k->series);
+    for (size_t i = 0; i < n && !code; i++) {
+        k->values[i] = tsm_calloc(k->most, tsm_value_size(input_type(k, i)));
+        k->nulls[i] = tsm_calloc(k->most, 1);
+        k->filled[i] = tsm_calloc(k->most, 1);
+        code = tsm_account_step(err);
+    }
+    return code;
+}
+
+void tsm_agg_rows_release(struct tsm_agg_rows *k)
+{
+    for (size_t i = 0; i < ninputs(k); i++) {
+        tsm_free(k->values[i]);
+        tsm_free(k->nulls[i]);
+        tsm_free(k->filled[i]);
+    }
+    tsm_free(k->values);
+    tsm_free(k->nulls);
+    tsm_free(k->filled);
+    tsm_free(k->missing);
+    tsm_free(k->cells);
+    tsm_free(k->over);
+    tsm_free(k->t);
+    tsm_free(k->parts);
+    tsm_free(k->tags);
+    tsm_free(k->series);
+    tsm_arena_release(&k->text);
+    tsm_cursor_release(&k->cursor);
+    tsm_program_space_free(k->space);
+    tsm_run_output_release(&k->output);
+    tsm_agg_release(&k->agg);
+}

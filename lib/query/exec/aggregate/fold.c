@@ -1,0 +1,476 @@
+/*
+ * query/exec/aggregate/fold.c: functions over the rows of a subquery, or over states from another source.
+ *
+ * The rows of an answer come one after the other. For each of its groups, the states of the calls
+ * are kept until the answer is complete. Each run of rows in the same interval gives a point, as in
+ * influxd. So if the times do not ascend, an interval can have several points. Functions
+ * that keep values hold only those of the present run (tally.h).
+ */
+#include <math.h>
+
+#include "base/alloc.h"
+#include "query/exec/aggregate/aggregate_rows.h"
+#include "query/exec/groups.h"
+#include "query/exec/aggregate/tally.h"
+#include "base/banned.h"
+
+enum { FEW_VALUES = 128 }; /* not worth finishing yet */
+
+struct group {
+    struct tsm_group base; /* first */
+    struct tsm_agg_source *sources;
+    struct tsm_agg_tally **tallies; /* per call; NULL: it keeps no values */
+    int64_t last_t;
+    bool any;
+};
+
+struct aggregate {
+    struct tsm_operator op; /* first */
+    struct tsm_run *r;
+    struct tsm_agg_rows rows;
+    struct tsm_groups groups;
+    size_t nsources; /* of each group */
+    size_t bytes;    /* that they hold */
+    bool in_pieces;
+    struct tsm_agg_pieces pieces;
+};
+
+/* ---- groups ---------------------------------------------------------------------------------- */
+
+/* How many sources a group has, counting each machine that gives a part of one. The hidden
+ * subqueries of meter functions come last, and count as one: no call reads two of them. */
+static size_t count_sources(const struct tsm_run *r)
+{
+    size_t n = r->nsources;
+    while (r->subqueries && n > 1 && r->inner[n - 2] && r->inner[n - 2]->c->meter)
+        n--;
+    return n * (r->parts ? r->parts : 1);
+}
+
+static struct tsm_agg_source *source_of(const struct aggregate *k, const struct group *g,
+                                        const struct tsm_batch *b)
+{
+    return &g->sources[b->source < k->nsources ? b->source : k->nsources - 1];
+}
+
+static struct group *group_of(struct aggregate *k, uint32_t series)
+{
+    const struct tsm_run *r = k->r;
+    bool fresh;
+    struct group *g = (struct group *)tsm_groups_get(&k->groups, series, sizeof *g, &fresh);
+    if (!fresh)
+        return g;
+    g->sources = tsm_calloc(k->nsources, sizeof *g->sources);
+    for (size_t i = 0; i < k->nsources; i++)
+        g->sources[i].states = tsm_agg_states_new(&k->rows.agg);
+    g->tallies = tsm_calloc(r->shape->ncalls, sizeof *g->tallies);
+    for (size_t c = 0; c < r->shape->ncalls; c++)
+        if (k->rows.agg.calls[c].method == TSM_AGG_VALUES)
+            g->tallies[c] = tsm_agg_tally_new(r, &k->rows.agg.calls[c], series);
+    return g;
+}
+
+static void release_group(void *ctx, struct tsm_group *group)
+{
+    struct aggregate *k = ctx;
+    struct group *g = (struct group *)group;
+    for (size_t i = 0; i < k->nsources; i++) {
+        struct tsm_agg_source *from = &g->sources[i];
+        for (size_t c = 0; c < k->r->shape->ncalls; c++)
+            tsm_agg_state_release(&from->states[c]);
+        tsm_agg_beside_release(&from->beside, k->r->shape);
+        tsm_free(from->states);
+        tsm_arena_release(&from->text);
+    }
+    for (size_t c = 0; c < k->r->shape->ncalls; c++)
+        tsm_agg_tally_free(g->tallies[c]);
+    tsm_free(g->tallies);
+    tsm_free(g->sources);
+}
+
+static void drop_groups(struct aggregate *k)
+{
+    tsm_groups_drop(&k->groups, release_group, k);
+    k->pieces = (struct tsm_agg_pieces){0};
+    k->bytes = 0;
+}
+
+static int reduce_group(struct aggregate *k, const struct group *g, struct tsm_agg_group *out,
+                        struct tsm_err *err)
+{
+    int code = tsm_agg_reduce_sources(&k->rows.agg, g->sources, k->nsources, out, err);
+    for (size_t c = 0; c < k->r->shape->ncalls && !code; c++) {
+        if (!g->tallies[c])
+            continue;
+        code = tsm_agg_tally_end(g->tallies[c], err);
+        if (!k->pieces.begun)
+            tsm_agg_result_move(&out->results[c], &g->tallies[c]->points);
+    }
+    return code;
+}
+
+static int give_groups(struct aggregate *k, struct tsm_group *const *all, size_t n,
+                       struct tsm_err *err)
+{
+    struct tsm_agg_group *results = tsm_calloc(n, sizeof *results);
+    const struct tsm_plan_group **heads = tsm_calloc(n, sizeof *heads);
+    int code = TSM_OK;
+    for (size_t i = 0; i < n && !code; i++) {
+        const struct group *g = (const struct group *)all[i];
+        heads[i] = &g->base.head;
+        code = reduce_group(k, g, &results[i], err);
+    }
+    if (!code && k->pieces.begun)
+        code = tsm_agg_rows_last_piece(&k->rows, &k->pieces, err);
+    else if (!code && !k->rows.ended)
+        code = tsm_agg_rows_give(&k->rows, heads, results, n, err);
+    for (size_t i = 0; i < n; i++)
+        tsm_agg_group_release(&k->rows.agg, &results[i]);
+    tsm_free(heads);
+    tsm_free(results);
+    return code;
+}
+
+/* There are several answers only if the input is unsorted. */
+static int give_answers(struct aggregate *k, struct tsm_err *err)
+{
+    const struct tsm_table_series *series = k->r->groups.all;
+    struct tsm_group **all = k->groups.all;
+    int code = TSM_OK;
+    tsm_groups_sort(&k->groups);
+    for (size_t i = 0, end = 0; i < k->groups.n && !code; i = end) {
+        while (end < k->groups.n && series[all[end]->series].outer == series[all[i]->series].outer)
+            end++;
+        code = give_groups(k, all + i, end - i, err);
+    }
+    drop_groups(k);
+    return code;
+}
+
+/* Whether input for this series completes the present groups. */
+static bool completes(const struct aggregate *k, uint32_t series)
+{
+    return (!k->r->unsorted || k->pieces.begun) && tsm_groups_complete(&k->groups, series);
+}
+
+/* ---- what stands beside points --------------------------------------------------------------- */
+
+/* The column of aux number `a` in a batch of rows or of a state. */
+static const struct tsm_cells *aux_column(const struct aggregate *k, const struct tsm_batch *b,
+                                          size_t a)
+{
+    const struct tsm_aux *aux = &k->r->shape->aux[a];
+    if (b->state)
+        return &b->columns[b->ncolumns - k->r->shape->naux + a];
+    return &b->columns[aux->type == TSM_DATA_TAG ? k->r->plan->nfields + aux->index : aux->index];
+}
+
+/* Keeps what stands beside the point or value `at`. It comes from row `row`. */
+static void keep_aux(struct aggregate *k, struct tsm_agg_beside *to, struct tsm_arena *text,
+                     const struct tsm_batch *b, size_t row, size_t at)
+{
+    const struct tsm_shape *s = k->r->shape;
+    k->bytes += tsm_agg_beside_reserve(to, s, at);
+    for (size_t a = 0; a < s->naux; a++) {
+        const struct tsm_aux *aux = &s->aux[a];
+        to->nulls[a][at] = 1;
+        if (aux->index == SIZE_MAX)
+            continue;
+        const struct tsm_cells *v = aux_column(k, b, a);
+        if (v->type != aux->vec || (v->nulls && v->nulls[row]))
+            continue;
+        to->nulls[a][at] = 0;
+        if (v->type == TSM_STRING)
+            ((struct tsm_str *)to->values[a])[at] = tsm_arena_str(text, v->v.s[row]);
+        else
+            ((union tsm_num *)to->values[a])[at].u = v->type == TSM_BOOLEAN ? v->v.b[row]
+                                                                            : v->v.u[row];
+    }
+}
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+static void make_room(struct aggregate *k, struct tsm_agg_state *s, size_t n)
+{
+    k->bytes += tsm_agg_state_reserve(s, n) * tsm_agg_state_width(s);
+}
+
+/* After values have been added to a tally: finishes the intervals that have passed. others: the
+ * bytes that all other states hold. */
+static int advance(struct aggregate *k, struct group *g, struct tsm_agg_tally *t, size_t others,
+                   struct tsm_err *err)
+{
+    int code = t->values.n < FEW_VALUES ? TSM_OK : tsm_agg_tally_advance(t, err);
+    if (!code && k->in_pieces && !k->r->unsorted)
+        code = tsm_agg_rows_piece(&k->rows, &k->pieces, &g->base.head, &t->points, err);
+    k->bytes = others + tsm_agg_tally_bytes(t);
+    return code;
+}
+
+static const void *value_at(const struct tsm_cells *v, size_t i)
+{
+    return (const char *)v->v.p + i * tsm_value_size(v->type);
+}
+
+/* Finds the point for an interval: the last one, or a new one. */
+static struct tsm_partial *point_of(struct aggregate *k, struct tsm_agg_state *s, int64_t interval,
+                                    bool *fresh)
+{
+    make_room(k, s, 1);
+    return tsm_agg_state_point(s, 0, interval, fresh);
+}
+
+static bool is_selector(enum tsm_function fn)
+{
+    return fn == TSM_FN_MIN || fn == TSM_FN_MAX || fn == TSM_FN_FIRST || fn == TSM_FN_LAST;
+}
+
+/* How many rows from i on have a value and lie in one interval. Row i has a value. */
+static size_t same_interval(const struct aggregate *k, const struct tsm_batch *b,
+                            const struct tsm_cells *v, size_t i, size_t to)
+{
+    struct tsm_window w = tsm_window_at(k->r->c, b->t[i]);
+    size_t end = i + 1;
+    while (end < to && !(v->nulls && v->nulls[end]) && b->t[end] >= w.start && b->t[end] < w.end)
+        end++;
+    return end - i;
+}
+
+/* Takes the rows [from, to) one by one. For selectors, if times do not ascend or something stands
+ * beside the point. */
+static void fold_rows(struct aggregate *k, struct group *g, size_t call, const struct tsm_batch *b,
+                      size_t from, size_t to)
+{
+    const struct tsm_agg_call *c = &k->rows.agg.calls[call];
+    const struct tsm_cells *v = &b->columns[c->field];
+    tsm_fold_add *add = tsm_fold_adder(c->fn, c->type);
+    struct tsm_agg_source *source = source_of(k, g, b);
+    bool beside = c->visible && k->r->shape->naux;
+    for (size_t i = from; i < to; i++) {
+        if (v->nulls && v->nulls[i])
+            continue;
+        bool fresh;
+        int64_t window = c->call->before == TSM_ALL_BEFORE ? TSM_TIME_MIN
+                                                           : tsm_window_at(k->r->c, b->t[i]).start;
+        struct tsm_partial *p = point_of(k, &source->states[call], window, &fresh);
+        if (!is_selector(c->fn)) {
+            size_t n = c->fn == TSM_FN_STDDEV ? same_interval(k, b, v, i, to) : 1;
+            add(p, &b->t[i], value_at(v, i), n, fresh, &source->text);
+            i += n - 1;
+            continue;
+        }
+        struct tsm_partial one = {.v.u = 0};
+        add(&one, &b->t[i], value_at(v, i), 1, true, &source->text);
+        if (tsm_join(c->fn, c->type, p, &one, fresh, &source->text) && beside)
+            keep_aux(k, &source->beside, &source->text, b, i, source->states[call].n - 1);
+    }
+}
+
+/* Returns where the times before `end` stop. */
+static size_t run_end(const int64_t *t, size_t i, size_t n, int64_t end)
+{
+    if (t[n - 1] < end)
+        return n;
+    while (i < n && t[i] < end)
+        i++;
+    return i;
+}
+
+/* The same for many rows at once. They must have no nulls, and their times must ascend. */
+static void fold_run(struct aggregate *k, struct group *g, size_t call, const struct tsm_batch *b,
+                     size_t from, size_t to)
+{
+    const struct tsm_agg_call *c = &k->rows.agg.calls[call];
+    const struct tsm_cells *v = &b->columns[c->field];
+    struct tsm_agg_source *source = source_of(k, g, b);
+    tsm_fold_add *add = tsm_fold_adder(c->fn, c->type);
+    for (size_t i = from, end; i < to; i = end) {
+        struct tsm_window w = tsm_window_at(k->r->c, b->t[i]);
+        end = run_end(b->t, i, to, w.end);
+        bool fresh;
+        struct tsm_partial *p = point_of(k, &source->states[call], w.start, &fresh);
+        add(p, b->t + i, value_at(v, i), end - i, fresh, &source->text);
+    }
+}
+
+static int keep_values(struct aggregate *k, struct group *g, size_t call, const struct tsm_batch *b,
+                       size_t from, size_t to, struct tsm_err *err)
+{
+    const struct tsm_agg_call *c = &k->rows.agg.calls[call];
+    const struct tsm_cells *v = &b->columns[c->field];
+    struct tsm_agg_tally *t = g->tallies[call];
+    struct tsm_agg_state *s = &t->values;
+    size_t others = k->bytes - tsm_agg_tally_bytes(t);
+    bool beside = c->visible && k->r->shape->naux;
+    if (v->nulls && !memchr(v->nulls + from, 0, to - from))
+        return TSM_OK;
+    if (k->r->unsorted && t->source != b->source && (s->n || t->dropped))
+        return tsm_memory_error(k->r, err); /* these sources would have to be merged */
+    t->source = b->source;
+    tsm_agg_state_reserve(s, to - from);
+    if (!v->nulls && !beside) {
+        tsm_agg_state_keep(s, b->t + from, value_at(v, from), to - from, &t->text);
+        return advance(k, g, t, others, err);
+    }
+    for (size_t i = from; i < to; i++) {
+        if (v->nulls && v->nulls[i])
+            continue;
+        if (beside)
+            keep_aux(k, &t->beside, &t->text, b, i, s->n);
+        tsm_agg_state_keep(s, &b->t[i], value_at(v, i), 1, &t->text);
+    }
+    return advance(k, g, t, others, err);
+}
+
+static bool any_nan(const struct tsm_cells *v, size_t from, size_t to)
+{
+    bool any = false;
+    for (size_t i = from; v->type == TSM_FLOAT && i < to; i++)
+        any |= v->v.f[i] != v->v.f[i];
+    return any;
+}
+
+/* Takes those of the rows [from, to) that are in the time range of a call. Another call looks back
+ * further. */
+static int take_in_range(struct aggregate *k, struct group *g, size_t c, const struct tsm_batch *b,
+                         size_t from, size_t to, struct tsm_err *err)
+{
+    const struct tsm_agg_call *call = &k->rows.agg.calls[c];
+    int code = TSM_OK;
+    for (size_t i = from, end; i < to && !code; i = end + 1) {
+        for (end = i; end < to && b->t[end] >= call->from && b->t[end] <= call->to;)
+            end++;
+        if (call->method != TSM_AGG_VALUES)
+            fold_rows(k, g, c, b, i, end);
+        else if (end > i)
+            code = keep_values(k, g, c, b, i, end, err);
+    }
+    return code;
+}
+
+/* Whether a subquery is read further back for another call than for this one. */
+static bool has_other_rows(const struct tsm_run *r, const struct tsm_run *source,
+                           const struct tsm_call *call)
+{
+    if (call->meter || (!r->c->interval && !r->c->strict))
+        return false;
+    return source->before != call->before ||
+           (call->has_from && call->from < r->c->tmin && source->c->tmin < call->from);
+}
+
+/* Takes the rows [from, to), which are of one group. */
+static int take_run(struct aggregate *k, const struct tsm_batch *b, size_t from, size_t to,
+                    struct tsm_err *err)
+{
+    int code = TSM_OK;
+    struct group *g = group_of(k, b->series[from]);
+    bool ascend = !g->any || g->last_t < b->t[from];
+    for (size_t i = from + 1; i < to && ascend; i++)
+        ascend = b->t[i - 1] < b->t[i];
+    const struct tsm_run *source = k->r->inner[b->source];
+    struct tsm_call_range calls = tsm_calls_over(k->r, source);
+    for (size_t c = calls.from; c < calls.to && !code; c++) {
+        const struct tsm_agg_call *call = &k->rows.agg.calls[c];
+        if (call->method == TSM_AGG_NONE || !tsm_call_reads(k->r, call->call, source))
+            continue;
+        const struct tsm_cells *v = &b->columns[call->field];
+        if (has_other_rows(k->r, source, call->call) || call->call->before == TSM_ALL_BEFORE)
+            code = take_in_range(k, g, c, b, from, to, err);
+        else if (call->method == TSM_AGG_VALUES)
+            code = keep_values(k, g, c, b, from, to, err);
+        else if (!ascend || v->nulls || (call->visible && k->r->shape->naux) ||
+                 (call->fn != TSM_FN_COUNT && any_nan(v, from, to)))
+            fold_rows(k, g, c, b, from, to);
+        else
+            fold_run(k, g, c, b, from, to);
+    }
+    g->any = true;
+    g->last_t = b->t[to - 1];
+    return code;
+}
+
+/* ---- states ---------------------------------------------------------------------------------- */
+
+/* Takes a state: the source has already folded a group's values to points. */
+static int take_state(struct aggregate *k, const struct tsm_batch *b, struct tsm_err *err)
+{
+    size_t call = b->state - 1, naux = k->r->shape->naux;
+    const struct tsm_agg_call *c = &k->rows.agg.calls[call];
+    if (c->method == TSM_AGG_NONE)
+        return TSM_OK;
+    struct group *g = group_of(k, b->series[0]);
+    struct tsm_agg_tally *t = g->tallies[call]; /* values of all sources are already in one order */
+    struct tsm_agg_source *from = source_of(k, g, b);
+    struct tsm_agg_state *s = t ? &t->values : &from->states[call];
+    struct tsm_arena *text = t ? &t->text : &from->text;
+    size_t others = t ? k->bytes - tsm_agg_tally_bytes(t) : 0;
+    bool beside = c->visible && naux;
+    size_t first = s->n;
+    if (beside && b->ncolumns < naux)
+        return tsm_err_set(err, TSM_ECORRUPT, "a state lacks what stands beside its points");
+    make_room(k, s, b->n);
+    int code = tsm_agg_state_load(s, &(struct tsm_rows){b->n, b->columns},
+                                  b->ncolumns - (beside ? naux : 0), text, err);
+    for (size_t i = 0; i < b->n && beside && !code; i++)
+        keep_aux(k, t ? &t->beside : &from->beside, text, b, i, first + i);
+    return t && !code ? advance(k, g, t, others, err) : code;
+}
+
+static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err)
+{
+    struct aggregate *k = (struct aggregate *)o;
+    int code = TSM_OK;
+    if (b->state) {
+        if (completes(k, b->series[0]))
+            code = give_answers(k, err);
+        if (!code)
+            code = take_state(k, b, err);
+        return !code && k->bytes > k->r->memory ? tsm_memory_error(k->r, err) : code;
+    }
+    for (size_t i = 0, end; i < b->n && !code; i = end) {
+        for (end = i + 1; end < b->n && b->series[end] == b->series[i];)
+            end++;
+        if (completes(k, b->series[i]))
+            code = give_answers(k, err);
+        if (!code)
+            code = take_run(k, b, i, end, err);
+        if (!code && k->bytes > k->r->memory)
+            code = tsm_memory_error(k->r, err);
+    }
+    return code;
+}
+
+static int end(struct tsm_operator *o, struct tsm_err *err)
+{
+    return give_answers((struct aggregate *)o, err);
+}
+
+/* ---- all of it ------------------------------------------------------------------------------- */
+
+static void aggregate_free(struct tsm_operator *o)
+{
+    struct aggregate *k = (struct aggregate *)o;
+    drop_groups(k);
+    tsm_groups_release(&k->groups);
+    tsm_agg_rows_release(&k->rows);
+    tsm_free(k);
+}
+
+int tsm_fold_new(struct tsm_run *r, struct tsm_operator **o, struct tsm_err *err)
+{
+    struct aggregate *k = tsm_calloc(1, sizeof *k);
+    k->op = (struct tsm_operator){take, end, aggregate_free};
+    *o = &k->op;
+    k->r = r;
+    k->groups.r = r;
+    k->nsources = count_sources(r);
+    int code = tsm_agg_rows_init(&k->rows, r, err);
+    for (size_t c = 0; c < r->shape->ncalls && !code; c++) {
+        struct tsm_agg_call *call = &k->rows.agg.calls[c];
+        if (call->method == TSM_AGG_ENDS)
+            call->method = TSM_AGG_FOLD;
+        tsm_agg_keep_all(call);
+    }
+    k->in_pieces = !code && tsm_agg_rows_in_pieces(&k->rows);
+    return code;
+}

@@ -1,0 +1,243 @@
+/*
+ * query/exec/aggregate/state.c: the points or values that a function keeps, and their form for the network.
+ */
+#include "query/exec/aggregate/state.h"
+
+#include "base/alloc.h"
+#include "base/banned.h"
+
+/* ---- room ------------------------------------------------------------------------------------ */
+
+static void resize(struct tsm_agg_state *s, size_t cap)
+{
+    size_t n = cap ? cap : 1;
+    if (!s->values || s->timed)
+        s->t = tsm_realloc_array(s->t, n - s->omitted, sizeof *s->t);
+    if (s->values)
+        s->v = tsm_realloc_array(s->v, n, sizeof *s->v);
+    else
+        s->p = tsm_realloc_array(s->p, n, sizeof *s->p);
+    s->cap = cap;
+}
+
+void tsm_agg_state_release(struct tsm_agg_state *s)
+{
+    tsm_free(s->t);
+    tsm_free(s->p);
+    tsm_free(s->v);
+    *s = (struct tsm_agg_state){0};
+}
+
+size_t tsm_agg_state_grow(struct tsm_agg_state *s, size_t n)
+{
+    size_t was = s->cap, cap = was + was / 2 + 4;
+    resize(s, cap < s->n + n ? s->n + n : cap);
+    return s->cap - was;
+}
+
+size_t tsm_agg_state_shrink(struct tsm_agg_state *s)
+{
+    size_t spare = s->cap - s->n;
+    if (spare)
+        resize(s, s->n);
+    return spare;
+}
+
+size_t tsm_agg_state_width(const struct tsm_agg_state *s)
+{
+    return (s->values ? sizeof *s->v : sizeof *s->p) + (!s->values || s->timed ? sizeof *s->t : 0);
+}
+
+void tsm_agg_state_keep(struct tsm_agg_state *s, const int64_t *t, const void *v, size_t n,
+                        struct tsm_arena *text)
+{
+    if (s->timed)
+        memcpy(s->t + (s->n - s->omitted), t, n * sizeof *t);
+    if (tsm_type_is_number(s->type))
+        memcpy(s->v + s->n, v, n * sizeof *s->v);
+    else
+        for (size_t i = 0; i < n; i++)
+            s->v[s->n + i] = tsm_num_at(s->type, v, i, text);
+    s->n += n;
+}
+
+size_t tsm_agg_state_share_times(struct tsm_agg_state *s, size_t n)
+{
+    size_t at = s->n - s->omitted - n;
+    if (n == 0 || at < n || memcmp(s->t + at - n, s->t + at, n * sizeof *s->t) != 0)
+        return at;
+    s->omitted += n;
+    return at - n;
+}
+
+/* ---- the state as rows ----------------------------------------------------------------------- */
+
+/* Whether the points are exact sums. */
+static bool has_sums(const struct tsm_agg_state *s)
+{
+    return !s->values && (s->fn == TSM_FN_MEAN || (s->fn == TSM_FN_SUM && s->type == TSM_FLOAT));
+}
+
+/* Sets the types of the columns. Returns how many there are. */
+static size_t column_types(const struct tsm_agg_state *s, enum tsm_type types[TSM_STATE_COLUMNS])
+{
+    types[0] = TSM_TIME;
+    types[1] = has_sums(s) ? TSM_FLOAT : s->type;
+    if (s->values)
+        return 2;
+    if (s->fn == TSM_FN_COUNT)
+        types[1] = TSM_INTEGER;
+    if (s->fn == TSM_FN_STDDEV)
+        types[1] = TSM_STRING;
+    switch (s->fn) {
+    case TSM_FN_SPREAD:
+        types[2] = s->type;
+        break;
+    case TSM_FN_MIN:
+    case TSM_FN_MAX:
+    case TSM_FN_FIRST:
+    case TSM_FN_LAST:
+        types[2] = TSM_TIME;
+        break;
+    default:
+        types[2] = TSM_UNSIGNED;
+        break;
+    }
+    return 3;
+}
+
+static union tsm_num number(const struct tsm_agg_state *s, size_t column, size_t i,
+                            struct tsm_arena *a)
+{
+    if (column == 0)
+        return (union tsm_num){.i = s->t ? s->t[i] : 0};
+    if (s->values)
+        return s->v[i];
+    if (s->fn == TSM_FN_STDDEV && column == 2)
+        return (union tsm_num){.u = s->p[i].moments.n};
+    if (s->fn == TSM_FN_STDDEV) {
+        struct tsm_str *packed = tsm_arena_alloc(a, sizeof *packed);
+        *packed = tsm_moments_pack(&s->p[i].moments, a);
+        return (union tsm_num){.s = packed};
+    }
+    if (column == 1)
+        return s->p[i].v;
+    return s->fn == TSM_FN_COUNT || s->fn == TSM_FN_SUM ? (union tsm_num){.u = 0} : s->p[i].x.hi;
+}
+
+enum { MOST_PARTS = 40 }; /* a finite sum never needs more doubles */
+
+/* Splits a point's sum into doubles, at least one. A sum that is too large for a double becomes
+ * infinite. */
+static size_t sum_parts(const struct tsm_partial *p, double parts[MOST_PARTS])
+{
+    size_t n = tsm_exact_parts(&p->sum, parts, MOST_PARTS);
+    if (n > 0 && n != SIZE_MAX)
+        return n;
+    parts[0] = tsm_exact_value(&p->sum);
+    return 1;
+}
+
+static struct tsm_rows save_sums(const struct tsm_agg_state *s, struct tsm_arena *a)
+{
+    double parts[MOST_PARTS];
+    size_t rows = 0, at = 0;
+    for (size_t i = 0; i < s->n; i++)
+        rows += sum_parts(&s->p[i], parts);
+    int64_t *t = tsm_arena_alloc(a, (rows + 1) * sizeof *t);
+    double *v = tsm_arena_alloc(a, (rows + 1) * sizeof *v);
+    uint64_t *counts = tsm_arena_calloc(a, (rows + 1) * sizeof *counts);
+    for (size_t i = 0; i < s->n; i++) {
+        size_t n = sum_parts(&s->p[i], parts);
+        counts[at] = s->p[i].n;
+        for (size_t k = 0; k < n; k++, at++) {
+            t[at] = s->t[i];
+            v[at] = parts[k];
+        }
+    }
+    struct tsm_cells *cells = tsm_arena_calloc(a, TSM_STATE_COLUMNS * sizeof *cells);
+    cells[0] = (struct tsm_cells){.type = TSM_TIME, .v.i = t};
+    cells[1] = (struct tsm_cells){.type = TSM_FLOAT, .v.f = v};
+    cells[2] = (struct tsm_cells){.type = TSM_UNSIGNED, .v.u = counts};
+    return (struct tsm_rows){rows, cells};
+}
+
+static void load_sums(struct tsm_agg_state *s, const struct tsm_cells *c, size_t n,
+                      struct tsm_arena *a)
+{
+    for (size_t i = 0; i < n; i++) {
+        bool fresh;
+        struct tsm_partial *p = tsm_agg_state_point(s, 0, c[0].v.i[i], &fresh);
+        if (fresh)
+            *p = (struct tsm_partial){.sum = {0}, .n = 0};
+        tsm_exact_add(&p->sum, &c[1].v.f[i], 1, a);
+        p->n += c[2].v.u[i];
+    }
+}
+
+static int load_moments(struct tsm_agg_state *s, const struct tsm_cells *c, size_t n,
+                        struct tsm_arena *a, struct tsm_err *err)
+{
+    for (size_t i = 0; i < n; i++) {
+        bool fresh;
+        struct tsm_partial *p = tsm_agg_state_point(s, 0, c[0].v.i[i], &fresh);
+        if (fresh)
+            p->moments = (struct tsm_moments){0};
+        if (!tsm_moments_join_packed(&p->moments, c[1].v.s[i], c[2].v.u[i], a))
+            return tsm_err_set(err, TSM_ECORRUPT, "the sums of stddev() cannot be read");
+    }
+    return TSM_OK;
+}
+
+struct tsm_rows tsm_agg_state_save(const struct tsm_agg_state *s, struct tsm_arena *a)
+{
+    enum tsm_type types[TSM_STATE_COLUMNS];
+    size_t ncolumns = column_types(s, types);
+    if (has_sums(s))
+        return save_sums(s, a);
+    struct tsm_cells *cells = tsm_arena_calloc(a, ncolumns * sizeof *cells);
+    for (size_t c = 0; c < ncolumns; c++) {
+        void *to = tsm_arena_alloc(a, (s->n + 1) * tsm_value_size(types[c]));
+        for (size_t i = 0; i < s->n; i++) {
+            union tsm_num v = number(s, c, i, a);
+            if (types[c] == TSM_STRING)
+                ((struct tsm_str *)to)[i] = *v.s;
+            else if (types[c] == TSM_BOOLEAN)
+                ((uint8_t *)to)[i] = (uint8_t)v.u;
+            else
+                ((union tsm_num *)to)[i] = v;
+        }
+        cells[c] = (struct tsm_cells){.type = types[c], .v.p = to};
+    }
+    return (struct tsm_rows){s->n, cells};
+}
+
+int tsm_agg_state_load(struct tsm_agg_state *s, const struct tsm_rows *rows, size_t ncolumns,
+                       struct tsm_arena *text, struct tsm_err *err)
+{
+    enum tsm_type types[TSM_STATE_COLUMNS];
+    const struct tsm_cells *c = rows->columns;
+    bool fits = ncolumns == column_types(s, types);
+    for (size_t i = 0; i < ncolumns && fits; i++)
+        fits = c[i].type == types[i] && !c[i].nulls;
+    if (!fits)
+        return tsm_err_set(err, TSM_ECORRUPT, "these rows are no state of %s()",
+                           tsm_function_name(s->fn));
+    tsm_agg_state_reserve(s, rows->n);
+    if (s->values) {
+        tsm_agg_state_keep(s, c[0].v.i, c[1].v.p, rows->n, text);
+        return TSM_OK;
+    }
+    if (s->fn == TSM_FN_STDDEV)
+        return load_moments(s, c, rows->n, text, err);
+    if (has_sums(s)) {
+        load_sums(s, c, rows->n, text);
+        return TSM_OK;
+    }
+    for (size_t i = 0; i < rows->n; i++) {
+        s->t[s->n] = c[0].v.i[i];
+        s->p[s->n++] = (struct tsm_partial){.v = tsm_num_at(types[1], c[1].v.p, i, text),
+                                            .x.hi.u = c[2].v.u[i]};
+    }
+    return TSM_OK;
+}

@@ -1,0 +1,281 @@
+/*
+ * query/exec/aggregate/steps.c: the transforms around a function. Each one takes the points of the one
+ * before.
+ */
+
+#include "base/alloc.h"
+#include "base/time.h"
+#include "query/exec/meter/look_back.h"
+#include "query/exec/aggregate/steps.h"
+#include "base/banned.h"
+
+struct link {
+    struct tsm_agg_chain *chain;
+    size_t number;
+    struct tsm_transform *transform;
+    bool any_in, any_out;
+};
+
+struct tsm_agg_chain {
+    struct tsm_agg_reducer *k;
+    struct link *links;
+    size_t n;
+    struct tsm_window window; /* the interval of the last point */
+    tsm_agg_origin_of *origin;
+    void *ctx;
+    struct tsm_err *err;
+    int code; /* error of a later step, when an earlier one gave it a point */
+    /* A strict statement reads outside of its range. Such points end before this step, and at the
+     * result. */
+    size_t cut_step;
+    int64_t step_min, min, max;
+    /* It also takes the largest of a field's values with one time, not the first to come. */
+    bool holds, held;
+    int64_t held_t;
+    union tsm_num held_v;
+};
+
+static struct tsm_window window_of(struct tsm_agg_chain *c, int64_t t)
+{
+    const struct tsm_compiled *compiled = c->k->r->c;
+    if (compiled->interval == 0)
+        return (struct tsm_window){compiled->tmin,
+                                   compiled->tmax == INT64_MAX ? INT64_MAX : compiled->tmax + 1};
+    if (t < c->window.start || t >= c->window.end)
+        c->window = tsm_window_at(compiled, t);
+    return c->window;
+}
+
+static void emit(void *ctx, int64_t t, union tsm_num v, uint64_t origin);
+
+static int add(struct tsm_agg_chain *c, size_t number, int64_t t, union tsm_num v)
+{
+    if (number == c->cut_step && t < c->step_min)
+        return TSM_OK;
+    c->links[number].any_in = true;
+    struct tsm_window w = number == 0 ? window_of(c, t) : (struct tsm_window){0};
+    return tsm_transform_add(c->links[number].transform, t, v, w.start, w.end, emit,
+                             &c->links[number], c->err);
+}
+
+static void emit(void *ctx, int64_t t, union tsm_num v, uint64_t origin)
+{
+    struct link *l = ctx;
+    struct tsm_agg_chain *c = l->chain;
+    l->any_out = true;
+    if (c->code)
+        return;
+    if (l->number + 1 < c->n) {
+        c->code = add(c, l->number + 1, t, v);
+        return;
+    }
+    if (t < c->min || t > c->max)
+        return;
+    struct tsm_agg_origin o;
+    if (tsm_account_alarmed() && (c->code = tsm_account_check(c->err)) != TSM_OK)
+        return;
+    if (c->origin)
+        o = c->origin(c->ctx, origin);
+    tsm_agg_add_result(c->k, t, v, c->origin ? &o : NULL);
+}
+
+static void set_bounds(struct tsm_agg_chain *k, const struct tsm_compiled *c,
+                       const struct tsm_call *call)
+{
+    k->step_min = k->min = INT64_MIN;
+    k->max = INT64_MAX;
+    if (!c->strict || !call->before)
+        return;
+    k->cut_step = tsm_call_pair_steps(call);
+    k->holds = call->fn == TSM_FN_RAW && k->cut_step && call->steps->fn != TSM_FN_ELAPSED;
+    if (c->descending) {
+        k->max = c->tmax;
+        return;
+    }
+    k->step_min = tsm_call_start(c, call, call->before - k->cut_step);
+    k->min = tsm_call_start(c, call, 0);
+}
+
+struct tsm_agg_chain *tsm_agg_chain_new(struct tsm_agg_reducer *k, tsm_agg_origin_of *origin,
+                                        void *ctx)
+{
+    const struct tsm_call *call = k->c->call;
+    struct tsm_agg_chain *c = tsm_calloc(1, sizeof *c);
+    *c = (struct tsm_agg_chain){.k = k, .n = call->nsteps, .origin = origin, .ctx = ctx};
+    c->links = tsm_calloc(c->n, sizeof *c->links);
+    set_bounds(c, k->r->c, call);
+    for (size_t i = 0; i < c->n; i++) {
+        struct tsm_transform_spec spec = call->steps[i];
+        spec.seed = (uint64_t)k->r->q->opt->now ^ (uint64_t)k->from << 32;
+        spec.control = k->r->q->opt->control;
+        c->links[i] = (struct link){.chain = c, .number = i, .transform = tsm_transform_new(&spec)};
+        tsm_transform_begin(c->links[i].transform);
+    }
+    return c;
+}
+
+int tsm_agg_chain_settle(struct tsm_agg_chain *c, struct tsm_err *err)
+{
+    c->err = err;
+    int code = c->held ? add(c, 0, c->held_t, c->held_v) : TSM_OK;
+    c->held = false;
+    return code ? code : c->code;
+}
+
+static int hold(struct tsm_agg_chain *c, int64_t t, union tsm_num v, struct tsm_err *err)
+{
+    int code = t == c->held_t ? TSM_OK : tsm_agg_chain_settle(c, err);
+    if (!c->held || tsm_num_less(c->k->c->type, c->held_v, v))
+        c->held_v = v;
+    c->held_t = t;
+    c->held = true;
+    return code;
+}
+
+int tsm_agg_chain_add(struct tsm_agg_chain *c, int64_t t, union tsm_num v, struct tsm_err *err)
+{
+    if (c->holds)
+        return hold(c, t, v, err);
+    c->err = err;
+    int code = add(c, 0, t, v);
+    return code ? code : c->code;
+}
+
+int tsm_agg_chain_flush(struct tsm_agg_chain *c, struct tsm_err *err)
+{
+    c->err = err;
+    int code = tsm_transform_end(c->links[0].transform, emit, &c->links[0], err);
+    return code ? code : c->code;
+}
+
+/* If there are too few points, a forecast gives nothing. The reader of influxd's iterator takes
+ * this for the end. */
+static void heed_nothing(struct tsm_agg_chain *c, size_t number)
+{
+    const struct link *l = &c->links[number];
+    enum tsm_function fn = c->k->c->call->steps[number].fn;
+    if ((fn != TSM_FN_HOLT_WINTERS && fn != TSM_FN_HOLT_WINTERS_WITH_FIT) || !l->any_in ||
+        l->any_out || c->k->r->c->strict)
+        return;
+    if (number + 1 < c->n)
+        c->k->out->ends = true;
+    else
+        c->k->out->gaps = c->k->out->lead_gaps = 1;
+}
+
+int tsm_agg_chain_end(struct tsm_agg_chain *c, struct tsm_err *err)
+{
+    int code = tsm_agg_chain_settle(c, err);
+    for (size_t i = 0; i < c->n && !code; i++) {
+        code = tsm_transform_end(c->links[i].transform, emit, &c->links[i], err);
+        code = code ? code : c->code;
+        heed_nothing(c, i);
+    }
+    return code;
+}
+
+void tsm_agg_chain_free(struct tsm_agg_chain *c)
+{
+    for (size_t i = 0; i < c->n; i++)
+        tsm_transform_free(c->links[i].transform);
+    tsm_free(c->links);
+    tsm_free(c);
+}
+
+/* How many intervals influxd fills in after the last point of a group. */
+static uint64_t rows_behind(const struct tsm_agg_reducer *k, const struct tsm_agg_result *in)
+{
+    const struct tsm_compiled *c = k->r->c;
+    if (in->n == 0 || !c->interval || c->fill == TSM_FILL_NONE ||
+        (c->descending && k->c->from == TSM_TIME_MIN))
+        return 0;
+    int64_t last = tsm_window_at(c, c->descending ? k->c->from : k->c->to).start,
+            t = in->t[in->n - 1];
+    return (uint64_t)(c->descending ? tsm_windows_between(c, last, t)
+                                    : tsm_windows_between(c, t, last));
+}
+
+/* ---- the points of a function ---------------------------------------------------------------- */
+
+void tsm_agg_steps_begin(struct tsm_agg_steps *s, const struct tsm_run *r,
+                         const struct tsm_agg_call *c, const struct tsm_agg_result *in, size_t from)
+{
+    *s = (struct tsm_agg_steps){.out = {.broken_at = SIZE_MAX}};
+    s->reducer = (struct tsm_agg_reducer){
+        .r = r, .c = c, .from = from, .out = &s->out, .descending = r->c->descending};
+    s->chain = tsm_agg_chain_new(&s->reducer, NULL, NULL);
+    tsm_fill_begin_points(&s->filled, r, c, in);
+    /* steps ignore nulls, and until now() there may be billions of them */
+    if (s->filled.fill == TSM_FILL_NULL)
+        s->filled.filling = false;
+}
+
+/* After the last point, fill(linear) only gives nulls. */
+static bool has_values(const struct tsm_fill_stream *f)
+{
+    return f->fill != TSM_FILL_LINEAR || f->at < f->in->n;
+}
+
+int tsm_agg_steps_take(struct tsm_agg_steps *s, size_t most, struct tsm_err *err)
+{
+    struct tsm_query_control *control = s->reducer.r->plan->control;
+    struct tsm_fill_row row;
+    int code = TSM_OK;
+    while (!code && !s->ended && s->out.n < most) {
+        code = tsm_control_round(control, &s->rounds, err);
+        s->ended = !code && !(has_values(&s->filled) && tsm_fill_next(&s->filled, &row));
+        if (!code && s->ended)
+            code = tsm_agg_chain_end(s->chain, err);
+        else if (!code && !row.null)
+            code = tsm_agg_chain_add(s->chain, row.t, row.v, err);
+    }
+    return code;
+}
+
+void tsm_agg_steps_end(struct tsm_agg_steps *s)
+{
+    if (s->chain)
+        tsm_agg_chain_free(s->chain);
+    tsm_agg_result_release(&s->out);
+}
+
+/* Whether the points may be taken later, one by one. Not for forecasts, which need all points. Also
+ * not for several groups in one answer, which must be sorted first. */
+static bool can_wait(const struct tsm_agg_reducer *k)
+{
+    const struct tsm_call *c = k->c->call;
+    const struct tsm_plan *p = k->r->plan;
+    if (c->carried) /* that value is only known when all calls have their points */
+        return true;
+    for (size_t i = 0; i < c->nsteps; i++)
+        if (c->steps[i].fn == TSM_FN_HOLT_WINTERS || c->steps[i].fn == TSM_FN_HOLT_WINTERS_WITH_FIT)
+            return false;
+    return !p->outer && !p->grouped;
+}
+
+int tsm_agg_transform(struct tsm_agg_reducer *k, struct tsm_err *err)
+{
+    struct tsm_agg_result *in = k->out, out;
+    struct tsm_agg_steps s;
+    in->after = rows_behind(k, in);
+    in->ends = in->first_gap != SIZE_MAX && k->r->c->fill == TSM_FILL_NONE;
+    if (in->ends)
+        in->n = in->first_gap;
+    if (in->ends || k->c->fn != TSM_FN_PERCENTILE)
+        in->lead_gaps = 0;
+    in->before_steps = true;
+    if (can_wait(k))
+        return TSM_OK;
+    tsm_agg_steps_begin(&s, k->r, k->c, in, k->from);
+    s.out.first_gap = in->first_gap;
+    s.out.after = in->after;
+    s.out.ends = in->ends;
+    s.out.lead_gaps = in->lead_gaps;
+    int code = tsm_agg_steps_take(&s, SIZE_MAX, err);
+    out = s.out;
+    s.out = (struct tsm_agg_result){0};
+    tsm_agg_steps_end(&s);
+    tsm_agg_result_release(in);
+    *in = out;
+    return code;
+}

@@ -1,0 +1,243 @@
+/*
+ * query/exec/meter/look_back.c: reading from the beginning of time is always right. A search makes the
+ * usual cases cheap: it asks for last() in growing slices of time before the range, until each
+ * group that has points in the range has shown one.
+ */
+#include "query/exec/meter/look_back.h"
+
+#include "base/alloc.h"
+#include "base/time.h"
+#include "query/exec/window.h"
+#include "query/plan/meter.h"
+#include "base/banned.h"
+
+enum { GROWTH = 16 };
+#define WIDEST (1000 * TSM_DAY) /* the slice after this has all earlier time */
+
+static bool is_meter(const struct tsm_call *call, enum tsm_function fn)
+{
+    return call->meter && call->meter->fn == fn;
+}
+
+static bool drops_points(enum tsm_function fn)
+{
+    return fn == TSM_FN_NON_NEGATIVE_DERIVATIVE || fn == TSM_FN_NON_NEGATIVE_DIFFERENCE;
+}
+
+size_t tsm_call_pair_steps(const struct tsm_call *call)
+{
+    for (size_t i = 0; i < call->nsteps; i++) {
+        enum tsm_function fn = call->steps[i].fn;
+        if (fn != TSM_FN_DERIVATIVE && fn != TSM_FN_DIFFERENCE && fn != TSM_FN_ELAPSED &&
+            !drops_points(fn))
+            return i;
+    }
+    return call->nsteps;
+}
+
+int64_t tsm_call_start(const struct tsm_compiled *c, const struct tsm_call *call, size_t before)
+{
+    if (!c->interval || (call->fn == TSM_FN_RAW && !before))
+        return c->tmin;
+    int64_t start = tsm_window_at(c, c->tmin).start;
+    for (; before && start > TSM_TIME_MIN; before--)
+        start = tsm_window_at(c, start - 1).start;
+    return start;
+}
+
+/* ---- what the subqueries do ------------------------------------------------------------------ */
+
+static bool any_below(const struct tsm_run *r, bool (*is)(const struct tsm_run *))
+{
+    for (size_t i = 0; i < r->c->stmt->nsources; i++)
+        if (r->inner[i] && (is(r->inner[i]) || any_below(r->inner[i], is)))
+            return true;
+    return false;
+}
+
+static bool counts_from_start(const struct tsm_run *r)
+{
+    for (size_t i = 0; i < r->shape->ncalls; i++) {
+        const struct tsm_call *c = &r->shape->calls[i];
+        if (!r->c->interval && (c->fn != TSM_FN_RAW || c->outer == TSM_FN_SAMPLE))
+            return true;
+        for (size_t s = 0; s < c->nsteps; s++)
+            if (c->steps[s].fn == TSM_FN_CUMULATIVE_SUM ||
+                tsm_function_row(c->steps[s].fn)->args == TSM_ARGS_SEASON)
+                return true;
+    }
+    return tsm_compiled_has_limits(r->c);
+}
+
+bool tsm_depends_on_start(const struct tsm_run *r)
+{
+    return any_below(r, counts_from_start);
+}
+
+/* Whether the first rows of r depend on where its range begins, so that a search may miss some. */
+static bool warms_up(const struct tsm_run *r)
+{
+    for (size_t i = 0; i < r->shape->ncalls; i++) {
+        const struct tsm_call *c = &r->shape->calls[i];
+        if (tsm_call_pair_steps(c) < c->nsteps || is_meter(c, TSM_FN_INTEGRAL))
+            return true;
+    }
+    return !r->c->carry && r->c->fill != TSM_FILL_NONE && r->c->fill != TSM_FILL_NULL;
+}
+
+static bool may_search(const struct tsm_run *r)
+{
+    return r->c->looks_back && tsm_compiled_nests(r->c);
+}
+
+/* ---- the search ------------------------------------------------------------------------------ */
+
+struct search {
+    struct tsm_sink sink; /* first */
+    struct tsm_series_table groups;
+    uint32_t group;
+    bool *found; /* per group of the range; NULL: that is being read */
+    size_t wanted, missing;
+    int64_t first; /* of the points that were found */
+};
+
+static int on_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
+{
+    struct search *k = (struct search *)s;
+    (void)err;
+    k->group = tsm_series_number_of(&k->groups, head);
+    return TSM_OK;
+}
+
+static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
+{
+    struct search *k = (struct search *)s;
+    (void)err;
+    if (!rows->n || k->group >= k->wanted || k->found[k->group])
+        return TSM_OK;
+    k->found[k->group] = true;
+    k->missing--;
+    k->first = rows->columns->v.i[0] < k->first ? rows->columns->v.i[0] : k->first;
+    return TSM_OK;
+}
+
+/* SELECT last(field) with the sources, the condition and the groups of r. */
+static struct tsm_compiled select_last(struct tsm_run *r, struct tsm_str field,
+                                       enum tsm_data_type type)
+{
+    struct tsm_compiled c = tsm_compiled_hidden(r->c, field, type);
+    struct tsm_expr *last = tsm_expr_new(&r->arena, TSM_EXPR_CALL);
+    last->u.call.name = TSM_STR("last");
+    last->u.call.nargs = c.ncalls = 1;
+    last->u.call.args = tsm_arena_alloc(&r->arena, sizeof(struct tsm_expr *));
+    last->u.call.args[0] = c.fields->expr;
+    c.fields->expr = last;
+    c.ndimensions = r->plan->ndimensions;
+    c.dimensions = tsm_arena_alloc(&r->arena, (c.ndimensions + 1) * sizeof(struct tsm_expr *));
+    for (size_t i = 0; i < c.ndimensions; i++) {
+        c.dimensions[i] = tsm_expr_new(&r->arena, TSM_EXPR_VAR);
+        c.dimensions[i]->u.var.name = r->plan->dimensions[i];
+    }
+    return c;
+}
+
+/* Moves *from back to the last earlier point of each group that has points from then on. */
+static int search(struct tsm_run *r, tsm_select_fn *select, struct tsm_str field,
+                  enum tsm_data_type type, int64_t *from, struct tsm_err *err)
+{
+    if (*from <= TSM_TIME_MIN || any_below(r, may_search)) { /* nested searches would multiply */
+        *from = TSM_TIME_MIN;
+        return TSM_OK;
+    }
+    struct search k = {.sink = {.series_begin = on_series, .rows = on_rows},
+                       .groups.ndims = r->plan->ndimensions,
+                       .first = *from};
+    struct tsm_compiled c = select_last(r, field, type);
+    c.searches = true;
+    c.tmin = *from;
+    int code = select(r->q, &c, &k.sink, err);
+    k.missing = k.wanted = k.groups.n;
+    k.found = tsm_calloc(k.wanted + 1, sizeof *k.found);
+    __int128 width = r->c->interval > TSM_HOUR ? r->c->interval : TSM_HOUR;
+    for (; !code && k.missing && c.tmin > TSM_TIME_MIN; width *= GROWTH) {
+        c.tmax = c.tmin - 1;
+        c.tmin = width > (__int128)WIDEST || c.tmin - width < TSM_TIME_MIN
+                     ? TSM_TIME_MIN
+                     : (int64_t)(c.tmin - width);
+        code = select(r->q, &c, &k.sink, err);
+    }
+    *from = k.first;
+    tsm_series_table_release(&k.groups);
+    tsm_free(k.found);
+    return code;
+}
+
+/* ---- calls ----------------------------------------------------------------------------------- */
+
+/* Whether each interval after a group's first point has a value for the steps. */
+static bool has_no_gaps(const struct tsm_compiled *c, const struct tsm_call *call, size_t pairs)
+{
+    if (!tsm_call_is_filled(call))
+        return false;
+    if (c->fill == TSM_FILL_NUMBER || (c->fill == TSM_FILL_NULL && call->fn == TSM_FN_COUNT))
+        return true;
+    for (size_t i = 0; i + 1 < pairs; i++)
+        if (drops_points(call->steps[i].fn))
+            return false;
+    if (is_meter(call, TSM_FN_TIME_WEIGHTED_MEAN))
+        return !call->meter->when && !c->nparts;
+    return c->carry && call->fn != TSM_FN_STDDEV && call->fn != TSM_FN_PERCENTILE;
+}
+
+static int find_from(struct tsm_run *r, tsm_select_fn *select, struct tsm_call *call,
+                     struct tsm_err *err)
+{
+    const struct tsm_compiled *c = r->c;
+    size_t pairs = tsm_call_pair_steps(call);
+    int code = TSM_OK;
+    if (c->tmin > c->tmax || tsm_depends_on_start(r)) {
+        call->from = c->tmin;
+    } else if (!pairs || has_no_gaps(c, call, pairs)) {
+        call->from = tsm_call_start(c, call, call->before);
+    } else if (pairs > 1 || c->nparts || call->fn == TSM_FN_PERCENTILE ||
+               is_meter(call, TSM_FN_TIME_WEIGHTED_MEAN)) {
+        call->from = TSM_TIME_MIN;
+    } else {
+        call->from = tsm_call_start(c, call, call->before - pairs);
+        code = search(r, select, call->field, call->arg, &call->from, err);
+        if (call->fn != TSM_FN_RAW)
+            call->from = tsm_window_at(c, call->from).start;
+    }
+    return code;
+}
+
+int tsm_look_back_calls(struct tsm_run *r, tsm_select_fn *select, struct tsm_err *err)
+{
+    struct tsm_call *calls = r->shape->calls;
+    int code = TSM_OK;
+    for (size_t i = 0; i < r->shape->ncalls && !r->c->descending && !code; i++) {
+        if (!calls[i].before || !calls[i].nsteps || calls[i].index == SIZE_MAX)
+            continue;
+        code = find_from(r, select, &calls[i], err);
+        const size_t same[] = {i, calls[i].carried ? calls[i].carried : i,
+                               calls[i].lasts ? calls[i].lasts : i};
+        for (size_t k = 0; k < sizeof same / sizeof *same; k++) {
+            calls[same[k]].has_from = true;
+            calls[same[k]].from = calls[i].from;
+        }
+    }
+    return code;
+}
+
+int tsm_look_back_meter(struct tsm_run *r, tsm_select_fn *select, int64_t *from,
+                        struct tsm_err *err)
+{
+    const struct tsm_meter *m = r->c->meter;
+    *from = r->c->tmin;
+    if (m->fn == TSM_FN_INTEGRAL || r->c->tmin > r->c->tmax || tsm_depends_on_start(r))
+        return TSM_OK;
+    if (m->fn == TSM_FN_INCREASE && !m->carry && !any_below(r, warms_up))
+        return search(r, select, m->field, m->type, from, err);
+    *from = TSM_TIME_MIN; /* series without a point in the range count, too */
+    return TSM_OK;
+}

@@ -1,0 +1,187 @@
+/* query/exec/meter/meter_rows.c: from the rows of subqueries to tracks, and from tracks to rows. */
+#include "query/exec/meter/meter_rows.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/banned.h"
+
+enum { BATCH = 1024 };
+
+struct tsm_meter_row {
+    int64_t t;
+    double v;
+    uint32_t series;
+};
+
+int tsm_meter_rows_add(struct tsm_meter_rows *k, struct tsm_meter_track *track, uint32_t series,
+                       struct tsm_err *err)
+{
+    if ((k->n + track->n) * sizeof *k->rows > k->r->memory)
+        return tsm_memory_error(k->r, err);
+    TSM_GROW(k->rows, k->n + track->n, k->cap);
+    for (size_t i = 0; i < track->n; i++)
+        k->rows[k->n++] = (struct tsm_meter_row){
+            track->cells[i].t, tsm_meter_value(k->r->c->meter, &track->cells[i]), series};
+    tsm_meter_track_release(track);
+    return TSM_OK;
+}
+
+static int compare_rows(const void *x, const void *y, void *run)
+{
+    const struct tsm_run *r = run;
+    const struct tsm_meter_row *a = r->c->descending ? y : x, *b = r->c->descending ? x : y;
+    int c = tsm_series_compare_answers(&r->series, a->series, b->series);
+    return c ? c : (a->t > b->t) - (a->t < b->t);
+}
+
+int tsm_meter_rows_give(struct tsm_meter_rows *k, struct tsm_err *err)
+{
+    const struct tsm_table_series *all = k->r->series.all;
+    size_t ncolumns = k->r->plan->nfields + k->r->plan->ntags;
+    struct {
+        int64_t t[BATCH];
+        double v[BATCH];
+        uint32_t series[BATCH];
+        struct tsm_cells columns[];
+    } *to = tsm_alloc(sizeof *to + ncolumns * sizeof *to->columns);
+    for (size_t i = 0; i < ncolumns; i++)
+        to->columns[i] = (struct tsm_cells){.type = TSM_NONE};
+    to->columns[k->r->shape->aux->index] = (struct tsm_cells){.type = TSM_FLOAT, .v.f = to->v};
+    if (k->n)
+        qsort_r(k->rows, k->n, sizeof *k->rows, compare_rows, k->r);
+    int code = TSM_OK;
+    for (size_t i = 0; i < k->n && !code;) {
+        struct tsm_batch b = {.t = to->t, .columns = to->columns, .series = to->series};
+        uint32_t answer = all[k->rows[i].series].outer;
+        for (; i < k->n && b.n < BATCH && all[k->rows[i].series].outer == answer; i++, b.n++) {
+            to->t[b.n] = k->rows[i].t;
+            to->v[b.n] = k->rows[i].v;
+            to->series[b.n] = k->rows[i].series;
+        }
+        code = k->next->take(k->next, &b, err);
+    }
+    k->n = 0;
+    tsm_free(to);
+    return code;
+}
+
+void tsm_meter_rows_release(struct tsm_meter_rows *k)
+{
+    tsm_free(k->rows);
+}
+
+/* ---- over subqueries ------------------------------------------------------------------------- */
+
+struct series {
+    struct tsm_meter_track track;
+    struct tsm_meter_point first, last; /* in the order in which they came */
+    bool any;
+    struct tsm_meter_point next; /* waits for more rows with its time */
+    size_t nnext;
+};
+
+struct metering {
+    struct tsm_operator op; /* first */
+    struct tsm_meter_rows out;
+    struct tsm_meter_worker worker;
+    size_t field;
+    struct series *series; /* by their numbers in r->series */
+    size_t n, cap, cells;
+};
+
+static int settle(struct metering *k, struct series *s, struct tsm_err *err)
+{
+    if (s->nnext > 1)
+        s->next.v.f /= (double)s->nnext;
+    k->cells -= s->track.cap;
+    int code = s->any ? tsm_meter_add_pair(&k->worker, &s->track, s->last, s->next, err) : TSM_OK;
+    k->cells += s->track.cap;
+    s->first = s->any ? s->first : s->next;
+    s->last = s->next;
+    s->any = true;
+    if (!code && k->cells * sizeof *s->track.cells > k->out.r->memory)
+        return tsm_memory_error(k->out.r, err);
+    return code;
+}
+
+static int add_point(struct metering *k, struct series *s, struct tsm_meter_point p,
+                     struct tsm_err *err)
+{
+    const struct tsm_run *r = k->out.r;
+    if (!s->nnext || (r->c->descending ? p.t < s->next.t : p.t > s->next.t)) {
+        int code = s->nnext ? settle(k, s, err) : TSM_OK;
+        s->next = p;
+        s->nnext = 1;
+        return code;
+    }
+    if (p.t == s->next.t && r->c->meter->fn == TSM_FN_INTEGRAL) {
+        s->next.v.f += p.v.f;
+        s->nnext++;
+    } else if (p.t != s->next.t && r->unsorted) {
+        return tsm_memory_error(r, err); /* the sources would have had to be merged */
+    } else if (p.t != s->next.t || p.v.u != s->next.v.u) {
+        return tsm_err_set(err, TSM_EQUERY,
+                           "%s() needs one row after the other for each series, but the subquery "
+                           "mixes series: add GROUP BY *",
+                           tsm_function_name(r->c->meter->fn));
+    }
+    return TSM_OK;
+}
+
+static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err)
+{
+    struct metering *k = (struct metering *)o;
+    const struct tsm_cells *v = &b->columns[k->field];
+    int code = TSM_OK;
+    TSM_GROW(k->series, k->out.r->series.n, k->cap);
+    while (k->n < k->out.r->series.n)
+        k->series[k->n++] = (struct series){0};
+    if (v->type != tsm_type_of(k->out.r->c->meter->type)) /* the name is a tag of this source */
+        return TSM_OK;
+    for (size_t i = 0; i < b->n && !code; i++)
+        if (!(v->nulls && v->nulls[i]) && (v->type != TSM_FLOAT || !isnan(v->v.f[i])))
+            code = add_point(k, &k->series[b->series[i]],
+                             (struct tsm_meter_point){b->t[i], tsm_meter_number(v, i)}, err);
+    return code;
+}
+
+static int end(struct tsm_operator *o, struct tsm_err *err)
+{
+    struct metering *k = (struct metering *)o;
+    int code = TSM_OK;
+    for (uint32_t i = 0; i < k->n && !code; i++) {
+        struct series *s = &k->series[i];
+        if (!s->nnext)
+            continue;
+        code = settle(k, s, err);
+        code = code ? code : tsm_meter_add_ends(&k->worker, &s->track, s->first, s->last, err);
+        code = code ? code : tsm_meter_rows_add(&k->out, &s->track, i, err);
+    }
+    code = code ? code : tsm_meter_rows_give(&k->out, err);
+    return code ? code : k->out.next->end(k->out.next, err);
+}
+
+static void metering_free(struct tsm_operator *o)
+{
+    struct metering *k = (struct metering *)o;
+    for (size_t i = 0; i < k->n; i++)
+        tsm_meter_track_release(&k->series[i].track);
+    tsm_meter_worker_release(&k->worker);
+    tsm_meter_rows_release(&k->out);
+    k->out.next->free(k->out.next);
+    tsm_free(k->series);
+    tsm_free(k);
+}
+
+int tsm_meter_operator_new(struct tsm_run *r, struct tsm_operator **o, struct tsm_err *err)
+{
+    struct metering *k = tsm_calloc(1, sizeof *k);
+    k->op = (struct tsm_operator){take, end, metering_free};
+    *o = &k->op;
+    k->out.r = r;
+    k->field = tsm_plan_find_field(r->plan, r->c->meter->field, r->c->meter->type);
+    tsm_meter_worker_init(&k->worker, r);
+    return tsm_project_new(r, &k->out.next, err);
+}

@@ -1,0 +1,286 @@
+/* query/exec/meter/meter_track.c: the arithmetic of the meter functions. */
+#include "query/exec/meter/meter_track.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/time.h"
+#include "query/exec/window.h"
+#include "base/banned.h"
+
+#define WEIGHT 0x1p-64    /* of a nanosecond, so that no weighted sum overflows */
+enum { MOST_PARTS = 40 }; /* of a finite sum */
+
+static size_t no_input(void *ctx, const struct tsm_expr *e, enum tsm_type *type)
+{
+    (void)ctx, (void)e;
+    *type = TSM_NONE;
+    return 0;
+}
+
+void tsm_meter_worker_init(struct tsm_meter_worker *w, struct tsm_run *r)
+{
+    *w = (struct tsm_meter_worker){.r = r, .space = tsm_program_space_new()};
+    if (r->c->meter->when)
+        w->when = tsm_program_new(&r->arena, r->c->meter->when, TSM_RULES_FIELDS, no_input, NULL);
+}
+
+void tsm_meter_worker_release(struct tsm_meter_worker *w)
+{
+    tsm_program_space_free(w->space);
+}
+
+void tsm_meter_track_release(struct tsm_meter_track *k)
+{
+    tsm_free(k->cells);
+    tsm_finder_release(&k->finder);
+    tsm_arena_release(&k->wide);
+    *k = (struct tsm_meter_track){0};
+}
+
+/* ---- cells ----------------------------------------------------------------------------------- */
+
+struct key {
+    int64_t numbers[1 + TSM_DATE_PARTS];
+};
+
+static struct tsm_str key_of(const struct tsm_compiled *c, int64_t interval, int64_t t,
+                             struct key *key)
+{
+    size_t n = 0;
+    key->numbers[n++] = interval;
+    for (enum tsm_date_part part = 0; c->meter->parts >> part; part++)
+        if (c->meter->parts >> part & 1)
+            tsm_date_parts(c->stmt->location, part, &t, 1, &key->numbers[n++]);
+    return tsm_str((const char *)key->numbers, n * sizeof *key->numbers);
+}
+
+/* Finds or adds the cell of a time. */
+static size_t cell_of(const struct tsm_compiled *c, struct tsm_meter_track *k, int64_t interval,
+                      int64_t t)
+{
+    struct key own, other;
+    struct tsm_str key = key_of(c, interval, t, &own);
+    uint64_t hash = tsm_hash(key);
+    for (uint32_t at = 0, i; (i = tsm_finder_next(&k->finder, hash, &at)) != TSM_FINDER_NONE;)
+        if (tsm_str_eq(key, key_of(c, k->cells[i].interval, k->cells[i].t, &other)))
+            return i;
+    tsm_finder_add(&k->finder, hash, (uint32_t)k->n);
+    TSM_GROW(k->cells, k->n + 1, k->cap);
+    k->cells[k->n] = (struct tsm_meter_cell){.t = t, .interval = interval};
+    return k->n++;
+}
+
+static int check(struct tsm_meter_worker *w, const struct tsm_meter_track *k, struct tsm_err *err)
+{
+    if (k->cap * sizeof *k->cells > w->r->memory || k->n > UINT32_MAX / 4)
+        return tsm_memory_error(w->r, err);
+    return tsm_control_round(w->r->plan->control, &w->rounds, err);
+}
+
+static void end_with_part(struct tsm_meter_track *k, const struct tsm_zone *zone,
+                          enum tsm_date_part part)
+{
+    int64_t end = tsm_date_part_end(zone, part, k->from);
+    k->to = end < k->to ? end : k->to;
+}
+
+static bool end_with_node(void *track, const struct tsm_expr *e)
+{
+    if (e->kind == TSM_EXPR_DATE_PART)
+        end_with_part(track, e->u.part.zone, e->u.part.which);
+    return true;
+}
+
+static int change_cell(struct tsm_meter_worker *w, struct tsm_meter_track *k, int64_t t,
+                       struct tsm_err *err)
+{
+    const struct tsm_compiled *c = w->r->c;
+    struct tsm_window window = tsm_window_at(c, t);
+    k->from = t;
+    k->to = window.end <= t ? t + 1 : window.end > c->tmax ? c->tmax + 1 : window.end;
+    for (enum tsm_date_part part = 0; c->meter->parts >> part; part++)
+        if (c->meter->parts >> part & 1)
+            end_with_part(k, c->stmt->location, part);
+    tsm_expr_walk(c->meter->when, end_with_node, k);
+    uint8_t mask;
+    size_t counts = 1;
+    int code = w->when ? tsm_program_filter(w->when, w->space, &t, NULL, 1, &mask, &counts, err)
+                       : TSM_OK;
+    k->current = !code && counts ? cell_of(c, k, window.start, t) : SIZE_MAX;
+    return code ? code : check(w, k, err);
+}
+
+/* Makes the cell of a time in the range the current one. */
+static inline int enter(struct tsm_meter_worker *w, struct tsm_meter_track *k, int64_t t,
+                        struct tsm_err *err)
+{
+    return t >= k->from && t < k->to ? TSM_OK : change_cell(w, k, t, err);
+}
+
+/* ---- increase() ------------------------------------------------------------------------------ */
+
+static __int128 integer_of(enum tsm_data_type type, union tsm_num v)
+{
+    return type == TSM_DATA_INTEGER ? (__int128)v.i : (__int128)v.u;
+}
+
+static void add_reading(struct tsm_meter_track *k, enum tsm_data_type type, union tsm_num v,
+                        int sign)
+{
+    struct tsm_exact *sum = &k->cells[k->current].sum;
+    __int128 integer = sign * integer_of(type, v);
+    if (type == TSM_DATA_FLOAT)
+        tsm_exact_add(sum, &(double){sign * v.f}, 1, &k->wide);
+    else
+        tsm_exact_add_integer(sum, (int64_t)(integer >> 64), (uint64_t)integer, &k->wide);
+}
+
+static bool is_reset(enum tsm_data_type type, union tsm_num before, union tsm_num after)
+{
+    if (type == TSM_DATA_FLOAT)
+        return (before.f - after.f) * 10 > fabs(before.f);
+    __int128 was = integer_of(type, before);
+    return (was - integer_of(type, after)) * 10 > (was < 0 ? -was : was);
+}
+
+/* Whether a reading may be below the one before it. Without a sign bit, the bits of all three types
+ * have the order of the numbers. */
+static bool may_fall(const union tsm_num *v, size_t n)
+{
+    uint64_t signs = v[0].u;
+#pragma GCC unroll 4
+    for (size_t i = 1; i < n; i++)
+        signs |= v[i].u | (v[i].u - v[i - 1].u);
+    return signs >> 63;
+}
+
+/* The steps between n readings add up to the last minus the first, plus each before a reset. */
+static void add_steps(struct tsm_meter_track *k, enum tsm_data_type type, const union tsm_num *v,
+                      size_t n)
+{
+    add_reading(k, type, v[0], -1);
+    add_reading(k, type, v[n - 1], 1);
+    for (size_t i = may_fall(v, n) ? 1 : n; i < n; i++)
+        if (is_reset(type, v[i - 1], v[i]))
+            add_reading(k, type, v[i - 1], 1);
+}
+
+static int add_increase(struct tsm_meter_worker *w, struct tsm_meter_track *k, const int64_t *t,
+                        const union tsm_num *v, size_t n, struct tsm_err *err)
+{
+    const struct tsm_compiled *c = w->r->c;
+    int code = TSM_OK;
+    for (size_t i = 1, end; i < n && t[i] <= c->tmax && !code; i = end) {
+        end = i + 1;
+        if (t[i] < c->tmin)
+            continue;
+        code = enter(w, k, t[i], err);
+        for (end = t[n - 1] < k->to ? n : end; end < n && t[end] < k->to;)
+            end++;
+        if (k->current != SIZE_MAX)
+            add_steps(k, c->meter->type, v + i - 1, end - i + 1);
+    }
+    return code;
+}
+
+/* ---- time_weighted_mean() and integral() ----------------------------------------------------- */
+
+static uint64_t since(int64_t from, int64_t to)
+{
+    return (uint64_t)to - (uint64_t)from;
+}
+
+static double on_line(struct tsm_meter_point p, struct tsm_meter_point q, int64_t t)
+{
+    if (t == p.t || t == q.t)
+        return t == p.t ? p.v.f : q.v.f;
+    return (q.v.f - p.v.f) / (double)since(p.t, q.t) * (double)since(p.t, t) + p.v.f;
+}
+
+/* Gives each cell its share of the time from p to q. */
+static int add_time(struct tsm_meter_worker *w, struct tsm_meter_track *k, struct tsm_meter_point p,
+                    struct tsm_meter_point q, struct tsm_err *err)
+{
+    const struct tsm_compiled *c = w->r->c;
+    int code = TSM_OK;
+    for (int64_t t = p.t < c->tmin ? c->tmin : p.t; t < q.t && t <= c->tmax && !code; t = k->to) {
+        code = enter(w, k, t, err);
+        if (k->current == SIZE_MAX)
+            continue;
+        int64_t end = k->to < q.t ? k->to : q.t;
+        double time = (double)since(t, end), area[2] = {0};
+        if (c->meter->fn == TSM_FN_INTEGRAL) {
+            area[0] = 0.5 * (on_line(p, q, t) + on_line(p, q, end)) *
+                      (time / (double)c->meter->unit);
+        } else { /* with the product's rounding error, so that a constant is its own mean */
+            area[0] = p.v.f * (time * WEIGHT);
+            area[1] = fma(p.v.f, time * WEIGHT, -area[0]);
+        }
+        tsm_exact_add(&k->cells[k->current].sum, area, 2, &k->wide);
+        k->cells[k->current].held += since(t, end);
+    }
+    return code;
+}
+
+/* ---- all of them ----------------------------------------------------------------------------- */
+
+int tsm_meter_add(struct tsm_meter_worker *w, struct tsm_meter_track *k, const int64_t *t,
+                  const union tsm_num *v, size_t n, struct tsm_err *err)
+{
+    if (w->r->c->meter->fn == TSM_FN_INCREASE)
+        return add_increase(w, k, t, v, n, err);
+    int code = TSM_OK;
+    for (size_t i = 1; i < n && !code; i++)
+        code = add_time(w, k, (struct tsm_meter_point){t[i - 1], v[i - 1]},
+                        (struct tsm_meter_point){t[i], v[i]}, err);
+    return code;
+}
+
+int tsm_meter_add_pair(struct tsm_meter_worker *w, struct tsm_meter_track *k,
+                       struct tsm_meter_point p, struct tsm_meter_point q, struct tsm_err *err)
+{
+    struct tsm_meter_point a = p.t < q.t ? p : q, b = p.t < q.t ? q : p;
+    return tsm_meter_add(w, k, (int64_t[]){a.t, b.t}, (union tsm_num[]){a.v, b.v}, 2, err);
+}
+
+int tsm_meter_add_track(struct tsm_meter_worker *w, struct tsm_meter_track *k,
+                        const struct tsm_meter_track *other, struct tsm_err *err)
+{
+    for (size_t i = 0; i < other->n; i++) {
+        const struct tsm_meter_cell *from = &other->cells[i];
+        size_t to = cell_of(w->r->c, k, from->interval, from->t);
+        tsm_exact_join(&k->cells[to].sum, &from->sum, &k->wide);
+        k->cells[to].held += from->held;
+    }
+    return check(w, k, err);
+}
+
+int tsm_meter_add_ends(struct tsm_meter_worker *w, struct tsm_meter_track *k,
+                       struct tsm_meter_point p, struct tsm_meter_point q, struct tsm_err *err)
+{
+    const struct tsm_compiled *c = w->r->c;
+    const struct tsm_meter *m = c->meter;
+    struct tsm_meter_point first = p.t < q.t ? p : q, last = p.t < q.t ? q : p, end = last;
+    if (m->fn == TSM_FN_TIME_WEIGHTED_MEAN) { /* a point in the future is a plan, and holds on */
+        end.t = last.t >= m->now && c->tmax < TSM_TIME_MAX ? INT64_MAX : m->now;
+        return add_time(w, k, last, end, err);
+    }
+    /* The first point ends no step. It gives its interval a 0. */
+    int64_t t = first.t < c->tmin ? c->tmin : first.t;
+    if (t <= c->tmax && m->fn == TSM_FN_INCREASE && m->carry)
+        cell_of(c, k, tsm_window_at(c, t).start, t);
+    return t <= c->tmax && t == first.t ? enter(w, k, t, err) : TSM_OK;
+}
+
+double tsm_meter_value(const struct tsm_meter *m, const struct tsm_meter_cell *cell)
+{
+    double parts[MOST_PARTS];
+    size_t n = m->fn == TSM_FN_TIME_WEIGHTED_MEAN ? tsm_exact_parts(&cell->sum, parts, MOST_PARTS)
+                                                  : 0;
+    if (n == 0 || n == SIZE_MAX)
+        return tsm_exact_value(&cell->sum);
+    return (double)(((long double)parts[0] + (n > 1 ? parts[1] : 0)) /
+                    ((long double)cell->held * WEIGHT));
+}

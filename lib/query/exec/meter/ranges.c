@@ -1,0 +1,192 @@
+/* query/exec/meter/ranges.c: ranges by the rules of influxd, and by those of strict statements. */
+#include "query/exec/meter/ranges.h"
+
+#include "base/time.h"
+#include "query/exec/meter/meter_rows.h"
+#include "query/exec/window.h"
+#include "base/banned.h"
+
+uint64_t tsm_most_before(const struct tsm_run *r, bool intervals)
+{
+    uint64_t most = 0;
+    for (size_t i = 0; i < r->shape->ncalls; i++) {
+        unsigned before = r->shape->calls[i].before;
+        most = before > most && !(intervals && before == TSM_ALL_BEFORE) ? before : most;
+    }
+    return most;
+}
+
+/* ---- as in influxd --------------------------------------------------------------------------- */
+
+/* For max-select-buckets when the time range has no lower bound: only the newest intervals are
+ * read. */
+static void cut_to_buckets(struct tsm_compiled *c, const struct tsm_query_control *control)
+{
+    if (!control || !control->max_buckets || !c->interval || c->ncalls == 0 ||
+        c->tmin > TSM_TIME_MIN)
+        return;
+    static const struct tsm_select plain; /* influxd does not use the time zone here */
+    struct tsm_compiled last = {
+        .stmt = &plain, .interval = c->interval, .offset = c->offset, .months = c->months};
+    last.tmin = tsm_window_at(&last, c->tmax - 1).start;
+    __int128 first = tsm_compiled_reach(&last, control->max_buckets - 1) -
+                     (c->descending ? 0 : c->look_back);
+    if (first > c->shard_tmin)
+        c->shard_tmin = (int64_t)first;
+}
+
+/* Functions that look back need earlier intervals of a subquery. They are read if the subquery's
+ * own range has them. */
+static void extend(struct tsm_run *r)
+{
+    for (size_t i = 0; i < r->nsources; i++) {
+        struct tsm_run *b = r->inner[i];
+        if (!b)
+            continue;
+        bool all = b->before == TSM_ALL_BEFORE;
+        __int128 reach = tsm_compiled_reach(r->c, all ? tsm_most_before(r, true) : b->before);
+        if (!r->c->descending)
+            b->c->tmin = reach < b->c->own_tmin ? b->c->own_tmin : (int64_t)reach;
+        else
+            b->c->tmax = reach > b->c->own_tmax ? b->c->own_tmax : (int64_t)reach;
+        if (all || (r->c->tmin < b->c->tmin && r->c->tmin == TSM_TIME_MIN))
+            b->c->tmin = b->c->own_tmin;
+        extend(b);
+    }
+}
+
+/* ---- strict statements ----------------------------------------------------------------------- */
+
+struct range {
+    int64_t min, max; /* both included */
+};
+
+static int64_t least(__int128 x, __int128 y)
+{
+    return (int64_t)(x < y ? x : y);
+}
+
+static int64_t greatest(int64_t x, int64_t y)
+{
+    return x > y ? x : y;
+}
+
+/* Whether the rows that r reads go to a search as they are. That needs each of them whole. */
+static bool feeds_search(const struct tsm_run *r)
+{
+    return r->outer ? !r->c->ncalls && !r->c->meter && feeds_search(r->outer) : r->c->searches;
+}
+
+static struct tsm_window window_of(const struct tsm_run *r, int64_t t)
+{
+    return feeds_search(r) ? (struct tsm_window){t, t + 1} : tsm_window_at(r->c, t);
+}
+
+/*
+ * The range of a subquery whose rows are wanted for a range of the outer SELECT. Their intervals
+ * need not fit together, as with weeks in months. A week counts in the month in which it begins. So
+ * it is left out if that is before the range, and read to its end if the month is whole.
+ *
+ * own_times: the rows have the times of points, so a week may have some for both months.
+ */
+static struct range range_below(const struct tsm_run *b, struct range wanted, bool own_times)
+{
+    struct range read = wanted;
+    bool intervals = b->c->ncalls && b->c->interval && wanted.min <= wanted.max;
+    if (intervals && wanted.min > TSM_TIME_MIN) {
+        struct tsm_window own = tsm_window_at(b->c, wanted.min),
+                          outer = window_of(b->outer, wanted.min);
+        if (own.start < outer.start || (own_times && own.end > outer.end))
+            read.min = own_times ? own.start : own.end;
+    }
+    if (intervals && wanted.max < TSM_TIME_MAX) {
+        int64_t end = window_of(b->outer, wanted.max + 1).start;
+        if (end > wanted.min)
+            read.max = greatest(read.max, tsm_window_at(b->c, end - 1).end - 1);
+    }
+    return (struct range){greatest(read.min, b->c->own_tmin), least(read.max, b->c->own_tmax)};
+}
+
+void tsm_ranges_of_shards(struct tsm_run *r)
+{
+    struct tsm_compiled *c = r->c;
+    const struct tsm_compiled *o = r->outer ? r->outer->c : c;
+    struct range all = {o->shard_tmin, o->shard_tmax}; /* in influxd the outermost SELECT decides */
+    if (c->strict) {
+        all = r->outer ? range_below(r, all, true) : (struct range){c->tmin, c->tmax};
+        all.min = c->looks_back ? TSM_TIME_MIN : all.min;
+        all.max = c->look_back && c->descending ? TSM_TIME_MAX : all.max;
+        all.max = c->meter ? tsm_meter_reach(c->meter, all.max) : all.max;
+    }
+    c->shard_tmin = all.min;
+    c->shard_tmax = all.max;
+    if (!r->outer)
+        cut_to_buckets(c, r->q->opt->control);
+}
+
+/* What the calls of r need of a subquery; NULL: of the shards. */
+static struct range range_of_calls(const struct tsm_run *r, const struct tsm_run *b)
+{
+    const struct tsm_compiled *c = r->c;
+    struct range all = {c->tmin, c->tmax};
+    struct tsm_call_range calls = tsm_calls_over(r, b);
+    for (size_t i = calls.from; i < calls.to; i++) {
+        const struct tsm_call *call = &r->shape->calls[i];
+        if (b && !tsm_call_reads(r, call, b))
+            continue;
+        if (call->before == TSM_ALL_BEFORE)
+            all.min = TSM_TIME_MIN;
+        else if (call->has_from)
+            all.min = least(all.min, call->from);
+        else if (c->descending)
+            all.max = greatest(all.max, least(tsm_compiled_reach(c, call->before), TSM_TIME_MAX));
+    }
+    return (struct range){greatest(all.min, c->shard_tmin), all.max};
+}
+
+/* More shards were opened than the search has turned out to need. */
+static void drop_earlier_shards(struct tsm_run *r)
+{
+    struct tsm_plan *p = r->plan;
+    size_t n = 0;
+    p->tmin = r->c->shard_tmin = range_of_calls(r, NULL).min;
+    for (size_t i = 0; i < p->nunits; i++)
+        if (!p->units[i].shard || p->units[i].shard->end > r->c->shard_tmin)
+            p->units[n++] = p->units[i];
+    p->nunits = n;
+}
+
+static bool has_own_times(const struct tsm_shape *s)
+{
+    for (size_t i = 0; i < s->ncalls; i++)
+        if (!tsm_function_is_filled(s->calls[i].fn) && s->calls[i].fn != TSM_FN_DISTINCT)
+            return true;
+    return false;
+}
+
+int tsm_ranges_set(struct tsm_run *r, tsm_select_fn *select, struct tsm_err *err)
+{
+    if (!r->c->strict) {
+        extend(r);
+        return TSM_OK;
+    }
+    int64_t from = INT64_MAX;
+    int code = r->c->meter && r->subqueries ? tsm_look_back_meter(r, select, &from, err)
+                                            : tsm_look_back_calls(r, select, err);
+    if (!r->subqueries && !r->c->meter)
+        drop_earlier_shards(r);
+    for (size_t i = 0; i < r->nsources && !code; i++) {
+        struct tsm_run *b = r->inner[i];
+        if (!tsm_run_reads(r, b))
+            continue;
+        struct range wanted = range_of_calls(r, b);
+        wanted.min = least(wanted.min, from);
+        struct range read = range_below(b, wanted, has_own_times(b->shape));
+        b->c->tmin = read.min;
+        b->c->tmax = read.max;
+        b->rows_min = read.min < wanted.min ? wanted.min : INT64_MIN;
+        b->rows_max = read.max > wanted.max ? wanted.max : INT64_MAX;
+        code = tsm_ranges_set(b, select, err);
+    }
+    return code;
+}

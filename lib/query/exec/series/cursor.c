@@ -1,0 +1,111 @@
+/* query/exec/series/cursor.c: reads values, and converts between the types of numbers. */
+#include "query/exec/series/cursor.h"
+
+#include "base/alloc.h"
+#include "base/banned.h"
+
+void tsm_cursor_init(struct tsm_cursor *c)
+{
+    *c = (struct tsm_cursor){.scan = tsm_scan_new()};
+}
+
+void tsm_cursor_release(struct tsm_cursor *c)
+{
+    tsm_scan_free(c->scan);
+    tsm_free(c->converted);
+    *c = (struct tsm_cursor){0};
+}
+
+void tsm_cursor_none(struct tsm_cursor *c)
+{
+    c->n = c->pos = 0;
+}
+
+/* Converts as Go does on amd64, also when the value is out of range. */
+int64_t tsm_float_to_int(double v)
+{
+    return v >= -9223372036854775808.0 && v < 9223372036854775808.0 ? (int64_t)v : INT64_MIN;
+}
+
+uint64_t tsm_float_to_unsigned(double v)
+{
+    if (v < 9223372036854775808.0)
+        return (uint64_t)tsm_float_to_int(v);
+    return (uint64_t)tsm_float_to_int(v - 9223372036854775808.0) ^ ((uint64_t)1 << 63);
+}
+
+void tsm_convert_numbers(enum tsm_type have, const void *from, size_t n, enum tsm_type want,
+                         void *to)
+{
+    const struct tsm_cells in = {.v.p = from};
+    double *f = to;
+    int64_t *s = to;
+    uint64_t *u = to;
+    for (size_t i = 0; i < n; i++) {
+        if (want == TSM_INTEGER)
+            s[i] = tsm_float_to_int(in.v.f[i]);
+        else if (want == TSM_UNSIGNED)
+            u[i] = tsm_float_to_unsigned(in.v.f[i]);
+        else
+            f[i] = have == TSM_INTEGER ? (double)in.v.i[i] : (double)in.v.u[i];
+    }
+}
+
+/* False: the types cannot be converted. */
+static bool convert(struct tsm_cursor *c, const struct tsm_values *b)
+{
+    enum tsm_type have = b->type;
+    c->v.p = b->v.p;
+    if (have == c->want)
+        return true;
+    if (!tsm_type_is_number(have) || !tsm_type_is_number(c->want))
+        return false;
+    if (have != TSM_FLOAT && c->want != TSM_FLOAT)
+        return true; /* the same bits */
+    if (b->n > c->cap) {
+        tsm_free(c->converted);
+        c->cap = b->n;
+        c->converted = tsm_alloc(c->cap * 8);
+    }
+    c->v.p = c->converted;
+    tsm_convert_numbers(have, b->v.p, b->n, c->want, c->converted);
+    return true;
+}
+
+/* Checks whether the query may continue, after a batch of n values has been read. n may be 0. */
+static int go_on(struct tsm_cursor *c, size_t n, struct tsm_err *err)
+{
+    enum { START = 64, MUCH = 1 << 14 };
+    bool counts = c->control && c->control->max_points;
+    c->work += n + START;
+    if (c->work < MUCH && !counts && !tsm_account_alarmed())
+        return TSM_OK;
+    c->work = 0;
+    return tsm_control_check(c->control, n, err);
+}
+
+int tsm_cursor_next(struct tsm_cursor *c, struct tsm_err *err)
+{
+    const struct tsm_values *b;
+    do {
+        int code = tsm_scan_next(c->scan, &b, err);
+        if (!code)
+            code = go_on(c, b ? b->n : 0, err);
+        if (code || !b) {
+            tsm_cursor_none(c);
+            return code;
+        }
+    } while (!convert(c, b));
+    c->t = b->t;
+    c->n = b->n;
+    c->pos = 0;
+    return TSM_OK;
+}
+
+int tsm_cursor_start(struct tsm_cursor *c, const struct tsm_shard *shard, size_t key,
+                     enum tsm_type want, int64_t tmin, int64_t tmax, struct tsm_err *err)
+{
+    c->want = want;
+    int code = tsm_scan_start(c->scan, shard, key, tmin, tmax, err);
+    return code ? code : tsm_cursor_next(c, err);
+}

@@ -1,0 +1,57 @@
+/*
+ * query/exec/series/cursor.h: reads the values of one field of one series in the order of time, batch by
+ * batch. They are converted to the type that the query needs.
+ */
+#ifndef TSM_QUERY_CURSOR_H
+#define TSM_QUERY_CURSOR_H
+
+#include "query/context/control.h"
+#include "query/expr/eval.h"
+#include "store/read/scan.h"
+
+struct tsm_cursor { /* reusable, one per thread */
+    struct tsm_scan *scan;
+    enum tsm_type want;
+    const int64_t *t; /* the current batch; values before pos have been read */
+    union {
+        const double *f;
+        const int64_t *i;
+        const uint64_t *u;
+        const uint8_t *b;
+        const struct tsm_str *s;
+        const char *p;
+    } v;
+    size_t n, pos; /* n 0: the end */
+    void *converted;
+    size_t cap;
+    /* checked now and then, so that a query can be ended; set it after tsm_cursor_init(). NULL:
+     * none */
+    struct tsm_query_control *control;
+    size_t work;
+};
+
+void tsm_cursor_init(struct tsm_cursor *c);
+void tsm_cursor_release(struct tsm_cursor *c);
+
+/* Starts reading and loads the first batch. */
+int tsm_cursor_start(struct tsm_cursor *c, const struct tsm_shard *shard, size_t key,
+                     enum tsm_type want, int64_t tmin, int64_t tmax, struct tsm_err *err);
+/* Loads the next batch. This frees the strings of the last one. */
+int tsm_cursor_next(struct tsm_cursor *c, struct tsm_err *err);
+/* Makes a cursor that has no values. */
+void tsm_cursor_none(struct tsm_cursor *c);
+
+/* Converts as Go does on amd64, also when the value is out of range. */
+int64_t tsm_float_to_int(double v);
+uint64_t tsm_float_to_unsigned(double v);
+/* The same for n numbers of which either `have` or `want` is TSM_FLOAT. */
+void tsm_convert_numbers(enum tsm_type have, const void *from, size_t n, enum tsm_type want,
+                         void *to);
+
+/* Whether values of one type can be read as another. */
+static inline bool tsm_type_converts(enum tsm_type have, enum tsm_type want)
+{
+    return have == want || (tsm_type_is_number(have) && tsm_type_is_number(want));
+}
+
+#endif

@@ -1,0 +1,388 @@
+/*
+ * query/exec/shards/shards_rows_best.c: reads the most promising blocks first, until no other one can
+ * reach the limit. A summary bounds the values of its block, whatever overwrites or deletes them.
+ */
+#include "query/exec/shards/shards_rows_best.h"
+
+#include <math.h>
+
+#include "base/alloc.h"
+#include "base/sort.h"
+#include "query/exec/row_fill.h"
+#include "query/expr/heap.h"
+#include "store/read/live.h"
+#include "base/banned.h"
+
+enum {
+    MEMORY_SHARE = 16, /* of the SELECT's memory, for the rows and for the stretches each */
+    MOST_ROWS = 1 << 18,
+    MOST_STRETCHES = 1 << 14, /* are compared at a time */
+    /* The search has one thread. It ends when a condition has passed no row in so many stretches
+     * more than it has passed some in: then little is left to sort anyway. */
+    PATIENCE = 64,
+};
+
+struct row {
+    uint64_t rank; /* of its value; the lowest is the best */
+    int64_t t;
+    uint64_t series; /* see series_number() */
+    bool minus_zero, tied;
+};
+
+struct stretch {     /* blocks of a series that overlap each other, and no others */
+    struct row best; /* none of its rows has a lower rank or time */
+    int64_t tmax;
+};
+
+struct tsm_best_rows {
+    const struct tsm_run *r;
+    struct tsm_row_reader *reader;
+    size_t field;
+    enum tsm_type type;
+    bool descending;
+    bool by_time; /* there is no second key, so the earlier one of equal values wins */
+    size_t needed, most_rows, most_stretches;
+    int64_t patience;
+
+    bool known;
+    struct row *rows;
+    size_t n, cap, next_cut;
+    struct row bar; /* `needed` rows are at least as good, or it is the worst possible one */
+    struct stretch *stretches;
+    size_t nstretches, capstretches;
+};
+
+/* ---- order ----------------------------------------------------------------------------------- */
+
+#define COMPARE(x, y) (((x) > (y)) - ((x) < (y)))
+#define SIGN ((uint64_t)1 << 63)
+
+static inline uint64_t rank_of(enum tsm_type type, bool descending, uint64_t bits)
+{
+    if (type == TSM_FLOAT)
+        bits = bits & SIGN ? -bits : bits | SIGN; /* both zeros get one rank */
+    else if (type == TSM_INTEGER)
+        bits ^= SIGN;
+    return descending ? ~bits : bits;
+}
+
+static bool is_nan(enum tsm_type type, uint64_t bits)
+{
+    return type == TSM_FLOAT && isnan((union tsm_value){.u = bits}.f);
+}
+
+static int by_time(const void *x, const void *y)
+{
+    return COMPARE(((const struct row *)x)->t, ((const struct row *)y)->t);
+}
+
+static int by_rank(const void *x, const void *y)
+{
+    const struct row *a = x, *b = y;
+    return a->rank != b->rank ? COMPARE(a->rank, b->rank) : by_time(a, b);
+}
+
+static int by_series(const void *x, const void *y)
+{
+    const struct row *a = x, *b = y;
+    return a->series != b->series ? COMPARE(a->series, b->series) : by_time(a, b);
+}
+
+static inline bool promises_more(const void *ctx, const struct stretch *x, const struct stretch *y)
+{
+    (void)ctx;
+    return by_rank(&x->best, &y->best) < 0;
+}
+
+TSM_HEAP(stretches, struct stretch, const void *, promises_more)
+
+static bool reaches_bar(const struct tsm_best_rows *b, uint64_t rank, int64_t t)
+{
+    return rank < b->bar.rank || (rank == b->bar.rank && t <= b->bar.t);
+}
+
+static uint64_t series_number(const struct tsm_best_rows *b, const struct tsm_unit *u, uint32_t s)
+{
+    return (uint64_t)(u - b->r->plan->units) << 32 | s;
+}
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+/* Raises the bar, and drops the rows that miss it. There are at least as many as needed. */
+static void cut_rows(struct tsm_best_rows *b)
+{
+    tsm_sort(b->rows, b->n, sizeof *b->rows, by_rank);
+    b->bar = b->rows[b->needed - 1];
+    b->bar.t = b->by_time ? b->bar.t : INT64_MAX;
+    while (!reaches_bar(b, b->rows[b->n - 1].rank, b->rows[b->n - 1].t))
+        b->n--;
+    b->next_cut = 2 * b->n;
+    b->known = b->known && b->n <= b->most_rows;
+}
+
+/* Begins at the better end, so that the values of a counter do not each raise the bar. */
+static void add_rows(struct tsm_best_rows *b, const struct tsm_batch *batch, uint64_t series)
+{
+    const uint64_t *v = batch->columns[b->field].v.u;
+    enum tsm_type type = b->type;
+    bool descending = b->descending;
+    bool backwards = rank_of(type, descending, v[batch->n - 1]) < rank_of(type, descending, v[0]);
+    for (size_t k = 0, n = batch->n; k < n; k++) {
+        size_t i = backwards ? n - 1 - k : k;
+        uint64_t rank = rank_of(type, descending, v[i]);
+        if (!reaches_bar(b, rank, batch->t[i]) || is_nan(type, v[i]) || !b->known)
+            continue;
+        TSM_GROW(b->rows, b->n + 1, b->cap);
+        b->rows[b->n++] = (struct row){rank, batch->t[i], series, v[i] == SIGN, false};
+        if (b->n == b->next_cut)
+            cut_rows(b);
+    }
+}
+
+static int read_stretch(struct tsm_best_rows *b, const struct stretch *s, struct tsm_err *err)
+{
+    const struct tsm_unit *u = &b->r->plan->units[s->best.series >> 32];
+    bool any = false;
+    int code = tsm_row_reader_start(b->reader, u, (uint32_t)s->best.series, NULL, b->field,
+                                    s->best.t, s->tmax, err);
+    while (!code && b->known) {
+        struct tsm_batch batch;
+        code = tsm_row_reader_next(b->reader, &batch, err);
+        if (code || batch.n == 0)
+            break;
+        add_rows(b, &batch, s->best.series);
+        any = true;
+    }
+    if (u->series[(uint32_t)s->best.series].filter != TSM_NO_FILTER)
+        b->patience += any ? 1 : -1;
+    b->known = b->known && b->patience > 0;
+    return code;
+}
+
+static int read_stretches(struct tsm_best_rows *b, struct tsm_err *err)
+{
+    struct stretch *heap = b->stretches;
+    size_t n = b->nstretches;
+    int code = TSM_OK;
+    stretches_init(NULL, heap, n);
+    while (n && !code && b->known && reaches_bar(b, heap->best.rank, heap->best.t)) {
+        code = read_stretch(b, heap, err);
+        heap[0] = heap[--n];
+        stretches_down(NULL, heap, 0, n);
+    }
+    b->nstretches = 0;
+    return code;
+}
+
+/* ---- stretches ------------------------------------------------------------------------------- */
+
+struct listing {
+    struct tsm_best_rows *b;
+    const struct tsm_shard *shard;
+    uint64_t series;
+    bool converted; /* the key has another type than the column */
+};
+
+static void list_block(void *ctx, struct tsm_span block, const struct tsm_summary *summary)
+{
+    const struct listing *l = ctx;
+    struct tsm_best_rows *b = l->b;
+    const struct tsm_compiled *c = b->r->c;
+    struct stretch s = {{.t = block.tmin > c->tmin ? block.tmin : c->tmin, .series = l->series},
+                        block.tmax < c->tmax ? block.tmax : c->tmax};
+    /* A file that was copied in may have any times. Its rows do not come in the order of time. */
+    if (b->r->plan->nunits > 1 && (block.tmin < l->shard->start || block.tmax >= l->shard->end))
+        b->known = false;
+    if (summary && !l->converted) {
+        uint64_t best = b->descending ? summary->max : summary->min;
+        s.best.rank = is_nan(b->type, best) ? 0 : rank_of(b->type, b->descending, best);
+    }
+    if (!reaches_bar(b, s.best.rank, s.best.t))
+        return;
+    TSM_GROW(b->stretches, b->nstretches + 1, b->capstretches);
+    b->stretches[b->nstretches++] = s;
+}
+
+/* Joins those from `first` on that overlap, so that no row is found twice. */
+static void join_stretches(struct tsm_best_rows *b, size_t first)
+{
+    if (b->nstretches - first < 2)
+        return;
+    struct stretch *last = &b->stretches[first];
+    tsm_sort(last, b->nstretches - first, sizeof *last, by_time);
+    for (const struct stretch *s = last + 1; s < b->stretches + b->nstretches; s++) {
+        if (s->best.t > last->tmax) {
+            *++last = *s;
+            continue;
+        }
+        last->tmax = s->tmax > last->tmax ? s->tmax : last->tmax;
+        last->best.rank = s->best.rank < last->best.rank ? s->best.rank : last->best.rank;
+    }
+    b->nstretches = (size_t)(last + 1 - b->stretches);
+}
+
+static int search_series(struct tsm_best_rows *b, const struct tsm_unit *u, uint32_t s,
+                         struct tsm_err *err)
+{
+    const struct tsm_run *r = b->r;
+    uint32_t key = u->keys[(size_t)s * r->plan->nfields + b->field];
+    size_t first = b->nstretches;
+    if (key == TSM_NO_KEY)
+        return TSM_OK;
+    struct listing l = {b, u->shard, series_number(b, u, s),
+                        tsm_shard_key_type(u->shard, key) != b->type};
+    tsm_key_each_block(u->shard, key, (struct tsm_span){r->c->tmin, r->c->tmax}, list_block, &l);
+    join_stretches(b, first);
+    int code = tsm_live_check(u->shard, err);
+    code = code ? code : tsm_control_round(r->plan->control, &r->plan->rounds, err);
+    return code || b->nstretches < b->most_stretches ? code : read_stretches(b, err);
+}
+
+/* ---- a group --------------------------------------------------------------------------------- */
+
+/* The rows are sorted by rank. A subquery gives them in the order of time instead. Rows that show
+ * nothing but the same value cannot be told apart. */
+static void mark_ties(struct tsm_best_rows *b)
+{
+    if (b->r->nested)
+        tsm_sort(b->rows, b->n, sizeof *b->rows, by_time);
+    for (struct row *x = b->rows + 1; x < b->rows + b->n; x++)
+        x->tied = x->t == x[-1].t && (x->rank == x[-1].rank ? b->r->shape->naux > 1 ||
+                                                                  x->minus_zero != x[-1].minus_zero
+                                                            : b->r->nested);
+}
+
+int tsm_best_rows_find(struct tsm_best_rows *b, const struct tsm_plan_group *g, struct tsm_err *err)
+{
+    const struct tsm_plan *p = b->r->plan;
+    const struct tsm_plan_member *members = &p->members[g->first_set];
+    int code = TSM_OK;
+    b->n = b->nstretches = 0;
+    b->next_cut = b->needed;
+    b->bar = (struct row){.rank = UINT64_MAX, .t = INT64_MAX};
+    b->known = b->patience > 0;
+    for (size_t i = 0; i < g->nsets; i++) /* each stretch would cost a request */
+        b->known = b->known && !p->units[members[i].unit].evicted;
+    for (size_t i = 0; i < g->nsets && !code; i++) {
+        const struct tsm_unit *u = &p->units[members[i].unit];
+        const struct tsm_plan_set *set = &u->sets[members[i].set];
+        for (uint32_t s = set->from; s < set->to && b->known && !code; s++)
+            code = search_series(b, u, s, err);
+    }
+    code = code ? code : read_stretches(b, err);
+    b->known = b->known && !code && b->n >= b->needed; /* else rows without a value count, too */
+    if (b->known) {
+        cut_rows(b);
+        mark_ties(b);
+        tsm_sort(b->rows, b->n, sizeof *b->rows, by_series);
+    }
+    return code;
+}
+
+bool tsm_best_rows_known(const struct tsm_best_rows *b)
+{
+    return b->known;
+}
+
+/* The first row of this series or a later one. */
+static const struct row *first_of(const struct tsm_best_rows *b, uint64_t series)
+{
+    const struct row *x = b->rows;
+    for (size_t n = b->n; n; n /= 2)
+        if (x[n / 2].series < series)
+            x += n-- / 2 + 1;
+    return x;
+}
+
+struct tsm_best_part tsm_best_rows_in(const struct tsm_best_rows *b, const struct tsm_unit *x,
+                                      const struct tsm_unit *y)
+{
+    const struct row *row = first_of(b, series_number(b, x < y ? x : y, 0)),
+                     *end = first_of(b, series_number(b, (x < y ? y : x) + 1, 0));
+    struct tsm_best_part part = {(size_t)(end - row), {INT64_MAX, INT64_MIN}, false};
+    for (; row < end; row++) {
+        part.times.tmin = row->t < part.times.tmin ? row->t : part.times.tmin;
+        part.times.tmax = row->t > part.times.tmax ? row->t : part.times.tmax;
+        part.tied |= row->tied;
+    }
+    return part;
+}
+
+size_t tsm_best_rows_keep(const struct tsm_best_rows *b, struct tsm_raw_input *inputs, size_t n,
+                          struct tsm_arena *times)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < n; i++) {
+        struct tsm_raw_input in = inputs[i];
+        uint64_t series = series_number(b, in.unit, in.series);
+        const struct row *rows = first_of(b, series);
+        in.nonly = (uint32_t)(first_of(b, series + 1) - rows);
+        if (in.nonly == 0)
+            continue;
+        int64_t *t = tsm_arena_alloc(times, in.nonly * sizeof *t);
+        for (size_t k = 0; k < in.nonly; k++)
+            t[k] = rows[k].t;
+        in.only = t;
+        inputs[kept++] = in;
+    }
+    return kept;
+}
+
+/* ---- the SELECT ------------------------------------------------------------------------------ */
+
+/* The field by whose stored numbers all rows of each group are sorted first; or NULL. */
+static const struct tsm_aux *sorted_field(const struct tsm_run *r)
+{
+    const struct tsm_shape *s = r->shape;
+    if (!r->c->result || r->c->result->having || !s->result.first_key || tsm_row_fill_asked(r) ||
+        r->series.ndims != r->plan->ndimensions)
+        return NULL;
+    const struct tsm_out_column *column = &s->columns[s->result.first_key];
+    if (column->program || column->input >= s->naux)
+        return NULL;
+    const struct tsm_aux *a = &s->aux[column->input];
+    return a->index != SIZE_MAX && tsm_type_is_number(a->vec) && a->vec == column->type ? a : NULL;
+}
+
+static size_t fitting(const struct tsm_run *r, size_t size, size_t most)
+{
+    size_t fit = r->memory / MEMORY_SHARE / size;
+    return fit < most ? fit : most;
+}
+
+struct tsm_best_rows *tsm_best_rows_new(const struct tsm_run *r)
+{
+    const struct tsm_aux *field = sorted_field(r);
+    const struct tsm_result_clauses *c = r->c->result;
+    /* Under max-select-point values would count twice. */
+    if (!field || !c->written->limit || (r->plan->control && r->plan->control->max_points))
+        return NULL;
+    uint64_t needed = (uint64_t)c->written->limit + (uint64_t)c->written->offset;
+    size_t most_rows = fitting(r, 2 * sizeof(struct row), MOST_ROWS);
+    if (needed > most_rows)
+        return NULL;
+    struct tsm_best_rows *b = tsm_alloc(sizeof *b);
+    *b = (struct tsm_best_rows){
+        .r = r,
+        .reader = tsm_row_reader_new(r->plan, r->filters),
+        .field = field->index,
+        .type = field->vec,
+        .descending = c->keys[0].descending,
+        .by_time = c->nkeys == 1,
+        .needed = (size_t)needed,
+        .most_rows = most_rows,
+        .most_stretches = fitting(r, sizeof(struct stretch), MOST_STRETCHES),
+        .patience = PATIENCE,
+    };
+    return b;
+}
+
+void tsm_best_rows_free(struct tsm_best_rows *b)
+{
+    if (!b)
+        return;
+    tsm_row_reader_free(b->reader);
+    tsm_free(b->rows);
+    tsm_free(b->stretches);
+    tsm_free(b);
+}

@@ -1,0 +1,78 @@
+/*
+ * query/exec/subquery/join_side.h: reads a side of a join piece by piece.
+ *
+ * A SELECT pushes its rows, but a merge has to pull them. So each side has a thread, which stops
+ * when its buffer is full. Only one of them, or the merge, goes on at any time.
+ */
+#ifndef TSM_QUERY_JOIN_SIDE_H
+#define TSM_QUERY_JOIN_SIDE_H
+
+#include "base/job.h"
+#include "query/exec/run.h"
+
+struct tsm_join_key {
+    int64_t t;
+    uint32_t series; /* in the join's table */
+    uint32_t row;    /* in the columns */
+};
+
+struct tsm_join_column {
+    enum tsm_type type; /* TSM_NONE: it belongs to another side */
+    char *values;
+    uint8_t *nulls;
+};
+
+struct tsm_join_side {
+    struct tsm_operator op; /* first */
+    /* [at, ready) are sorted by tsm_join_compare(), and no row that comes later has their times.
+     * The merge moves `at`. */
+    struct tsm_join_key *keys;
+    size_t at, ready;
+    struct tsm_join_column *columns; /* the fields of the join's plan, then its tags */
+    bool ended;                      /* no more rows come */
+    /* It has one row for each group, which pairs by its tags alone. Its key has the time
+     * tsm_join_timeless(). */
+    bool total;
+
+    struct tsm_run *join, *run;
+    tsm_run_fn *runner;
+    size_t ncolumns, n, cap, share, row_bytes;
+    size_t enough; /* the thread stops at so many bytes */
+    struct tsm_arena text;
+    bool ascends; /* in each series of the answer, the times of its rows are in order */
+    struct tsm_job job;
+    struct tsm_account *account;
+    pthread_mutex_t mutex;
+    pthread_cond_t changed;
+    bool goes, stop; /* it is the thread's turn; it is to end */
+    int code;
+    struct tsm_err err;
+};
+
+/* *s must stay in place. */
+void tsm_join_side_init(struct tsm_join_side *s, struct tsm_run *join, size_t number,
+                        tsm_run_fn *run, size_t share);
+void tsm_join_side_release(struct tsm_join_side *s);
+/* When at == ready: drops those rows, and reads until some are ready or the side has ended. */
+int tsm_join_side_fill(struct tsm_join_side *s, struct tsm_err *err);
+
+/* A time that comes after all others. */
+static inline int64_t tsm_join_timeless(const struct tsm_run *join)
+{
+    return join->c->descending ? INT64_MIN : INT64_MAX;
+}
+
+/* The order of the answer: by its series, then by time; then by the series of the join. */
+int tsm_join_compare_series(const struct tsm_run *join, const struct tsm_join_key *x,
+                            const struct tsm_join_key *y);
+/* The same, and quick for rows of one series. */
+static inline int tsm_join_compare(const struct tsm_run *join, const struct tsm_join_key *x,
+                                   const struct tsm_join_key *y)
+{
+    if (x->series != y->series)
+        return tsm_join_compare_series(join, x, y);
+    int c = (x->t > y->t) - (x->t < y->t);
+    return join->c->descending ? -c : c;
+}
+
+#endif

@@ -1,0 +1,192 @@
+/* query/exec/subquery/pushdown.c: decides for each term of a condition where it is applied. */
+#include "query/exec/subquery/pushdown.h"
+
+#include "query/exec/subquery/join.h"
+#include "query/plan/terms.h"
+#include "base/banned.h"
+
+/* What a term names, from the view of a subquery's rows. */
+struct names {
+    struct tsm_run *from;
+    bool values;                     /* a column that is no tag, or the time */
+    bool tag_columns;                /* a tag that the rows show, but are not grouped by */
+    const struct tsm_expr *hidden;   /* something that the rows do not have */
+    const struct tsm_expr *field;    /* the same, and a field of the subquery's sources */
+    const struct tsm_expr *untagged; /* the same, and no tag of its measurements */
+};
+
+static const struct tsm_out_column *column_of(const struct tsm_run *r, struct tsm_str name)
+{
+    for (size_t i = 1; i < r->shape->nshown; i++)
+        if (tsm_str_eq(r->shape->heads[i].name, name))
+            return &r->shape->columns[i];
+    return NULL;
+}
+
+static bool names_side(const struct tsm_select *s, struct tsm_str name)
+{
+    for (size_t i = 0; s->joins && i < s->nsources; i++)
+        if (tsm_join_names(s->sources[i].alias, name, NULL))
+            return true;
+    return false;
+}
+
+/* Whether a measurement below r has this tag; for name.p NULL, whether there is any. */
+static bool has_tag(const struct tsm_run *r, struct tsm_str name)
+{
+    for (size_t i = 0; i < r->plan->nunits; i++) {
+        const struct tsm_unit *u = &r->plan->units[i];
+        if (r->c->subqueries[u->source]
+                ? has_tag(r->inner[u->source], name)
+                : !name.p || tsm_names_find(u->tags, u->ntags, name) != SIZE_MAX)
+            return true;
+    }
+    return false;
+}
+
+static bool lacks_tag(const struct tsm_run *r, struct tsm_str name)
+{
+    return has_tag(r, (struct tsm_str){0}) && !has_tag(r, name);
+}
+
+static bool note_name(void *ctx, const struct tsm_expr *e)
+{
+    struct names *k = ctx;
+    const struct tsm_run *b = k->from;
+    k->values = k->values || e->kind == TSM_EXPR_DATE_PART;
+    if (e->kind != TSM_EXPR_VAR)
+        return true;
+    const struct tsm_out_column *column = column_of(b, e->u.var.name);
+    if ((column && column->data != TSM_DATA_TAG) || names_side(b->c->stmt, e->u.var.name)) {
+        k->values = true;
+    } else if (tsm_names_find(b->series.dims, b->series.ndims, e->u.var.name) != SIZE_MAX) {
+        return true;
+    } else if (column) {
+        k->tag_columns = true;
+    } else {
+        enum tsm_data_type type = tsm_plan_type(b->plan, e->u.var.name);
+        k->hidden = e;
+        if (type != TSM_DATA_TAG && type != TSM_DATA_UNKNOWN && e->u.var.type != TSM_DATA_TAG)
+            k->field = e;
+        if (lacks_tag(b, e->u.var.name))
+            k->untagged = e;
+    }
+    return true;
+}
+
+static struct tsm_expr *both(struct tsm_run *r, struct tsm_expr *x, struct tsm_expr *y)
+{
+    return x && y ? tsm_expr_binary(&r->arena, TSM_TOK_AND, x, y) : x ? x : y;
+}
+
+static void add_condition(struct tsm_run *r, struct tsm_expr *e)
+{
+    r->c->condition = both(r, r->c->condition, e);
+    r->shape->condition = both(r, r->shape->condition, e);
+    for (size_t i = 0; i < r->nsources; i++)
+        if (r->inner[i] && r->inner[i]->filtered)
+            add_condition(r->inner[i], e);
+}
+
+static int refuse(const struct tsm_expr *name, const char *why, struct tsm_err *err)
+{
+    return tsm_err_set(err, TSM_EQUERY, "WHERE names %.*s, %s", (int)name->u.var.name.n,
+                       name->u.var.name.p, why);
+}
+
+static bool is_search(const struct tsm_run *r)
+{
+    return r->outer ? is_search(r->outer) : r->c->searches;
+}
+
+static int place_term(const struct tsm_run *r, struct tsm_run *b, const struct tsm_expr *term,
+                      struct tsm_terms *here, struct tsm_terms *below, struct tsm_err *err)
+{
+    struct names k = {.from = b};
+    tsm_expr_walk(term, note_name, &k);
+    /* A search reads other shards than its statement, which has been checked. Among several
+     * sources, a name may be the column of another one. */
+    bool checks = !is_search(r) && b->plan->nunits &&
+                  (r->c->stmt->joins || r->c->stmt->nsources == 1);
+    if (k.field && checks)
+        return refuse(k.field,
+                      "which the subquery does not select: select it, or move the "
+                      "condition into the subquery",
+                      err);
+    if (k.hidden && k.values && checks && (!k.untagged || b->c->stmt->joins))
+        return refuse(k.hidden,
+                      "which the rows of the subquery do not have: add it to GROUP BY, "
+                      "or join its condition to the others by AND",
+                      err);
+    if (k.untagged && r->c->stmt->joins) {
+        if (column_of(r, k.untagged->u.var.name)) /* another side gives it to the joined rows */
+            return TSM_OK;
+        if (checks)
+            return refuse(k.untagged,
+                          "which is no tag of each side of the join: move the "
+                          "condition into the sides that have it",
+                          err);
+    }
+    bool goes_down = !k.values && !k.field && (k.hidden || (k.tag_columns && b->c->stmt->joins));
+    if (goes_down)
+        tsm_terms_add(below, term);
+    if (!goes_down || !k.hidden)
+        tsm_terms_add(here, term);
+    return TSM_OK;
+}
+
+static int place_terms(const struct tsm_run *r, struct tsm_run *b, struct tsm_err *err)
+{
+    struct tsm_terms all = {0}, here = {0}, below = {0};
+    int code = TSM_OK;
+    tsm_terms_add(&all, r->shape->condition);
+    for (size_t i = 0; i < all.n && !code; i++) {
+        code = place_term(r, b, all.items[i], &here, &below, err);
+        code = code ? code : tsm_account_step(err);
+    }
+    b->filter = tsm_terms_join(&here, &b->arena);
+    add_condition(b, tsm_terms_join(&below, &b->arena));
+    tsm_terms_release(&all);
+    return code;
+}
+
+/* An inner join would have no rows for a tag of GROUP BY that only some of its sides have. */
+static int check_groups(const struct tsm_run *r, struct tsm_err *err)
+{
+    const struct tsm_source *sides = r->c->stmt->sources;
+    for (size_t i = 1; i < r->nsources; i++)
+        if (sides[i].join != TSM_JOIN_INNER)
+            return TSM_OK;
+    for (const struct tsm_str *tag = r->series.dims; tag < r->series.dims + r->series.ndims;
+         tag++) {
+        const struct tsm_source *without = NULL;
+        bool with = false;
+        for (size_t i = 0; i < r->nsources; i++) {
+            without = lacks_tag(r->inner[i], *tag) ? &sides[i] : without;
+            with = with || has_tag(r->inner[i], *tag);
+        }
+        if (with && without)
+            return tsm_err_set(
+                err, TSM_EQUERY,
+                "the side %.*s of the join has no tag %.*s, so no rows would pair: choose one "
+                "value in the other side's WHERE instead of grouping by it",
+                (int)without->alias.n, without->alias.p, (int)tag->n, tag->p);
+    }
+    return TSM_OK;
+}
+
+int tsm_push_conditions(struct tsm_run *r, struct tsm_err *err)
+{
+    int code = r->c->stmt->joins && !is_search(r) ? check_groups(r, err) : TSM_OK;
+    for (size_t i = 0; i < r->nsources && !code; i++) {
+        struct tsm_run *b = r->inner[i];
+        if (!b)
+            continue;
+        if (!b->filtered && r->c->strict)
+            code = place_terms(r, b, err);
+        else if (!b->filtered)
+            b->filter = r->shape->condition;
+        code = code ? code : tsm_push_conditions(b, err);
+    }
+    return code;
+}

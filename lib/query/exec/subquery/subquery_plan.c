@@ -1,0 +1,265 @@
+/* query/exec/subquery/subquery_plan.c: decides whether the order of a subquery's rows can be ignored. */
+#include "query/exec/subquery/subquery_plan.h"
+
+#include "base/alloc.h"
+#include "query/exec/formulas.h"
+#include "query/exec/row_fill.h"
+#include "query/expr/functions.h"
+#include "base/banned.h"
+
+/* ---- which SELECTs qualify ------------------------------------------------------------------- */
+
+/* Whether each row depends on one stored row alone. */
+static bool gives_plain_rows(const struct tsm_run *b)
+{
+    const struct tsm_compiled *c = b->c;
+    return !b->subqueries && !b->shape->ncalls && !c->meter && !c->result && !c->stmt->limit &&
+           !c->stmt->offset && !b->slimit && !b->soffset && !tsm_row_fill_asked(b);
+}
+
+static bool folds_all_rows(const struct tsm_call *c, const struct tsm_run *b)
+{
+    return tsm_function_folds(c->fn) && !c->count_distinct && !c->meter && c->index != SIZE_MAX &&
+           c->before == b->before && c->before != TSM_ALL_BEFORE && !c->has_from;
+}
+
+static bool zones_differ(const struct tsm_zone *x, const struct tsm_zone *y)
+{
+    return x && y && !tsm_str_eq(tsm_zone_name(x), tsm_zone_name(y));
+}
+
+/* A question has one zone, beside UTC, for all months and date parts. */
+static bool have_one_calendar(const struct tsm_run *r, const struct tsm_run *b)
+{
+    const struct tsm_zone *months = r->c->months.zone;
+    return !zones_differ(r->c->calendar, b->c->calendar) && !zones_differ(months, r->c->calendar) &&
+           !zones_differ(months, b->c->calendar);
+}
+
+static bool qualifies(const struct tsm_run *r)
+{
+    const struct tsm_query_control *control = r->q->opt->control;
+    const struct tsm_run *b = r->inner[0];
+    /* max-select-point counts the values of all columns, and each only once */
+    if (r->nsources != 1 || r->no_moments || !b || r->c->meter || r->shape->naux ||
+        !gives_plain_rows(b) || !have_one_calendar(r, b) || (control && control->max_points))
+        return false;
+    for (size_t i = 0; i < r->shape->ncalls; i++)
+        if (!folds_all_rows(&r->shape->calls[i], b))
+            return false;
+    return r->shape->ncalls > 0;
+}
+
+/* ---- formulas -------------------------------------------------------------------------------- */
+
+struct planner {
+    const struct tsm_run *b; /* the subquery */
+    struct tsm_run *f;
+    size_t capitems;
+    size_t field; /* one that the last column reads; SIZE_MAX: none */
+    bool refused;
+};
+
+/* As subquery.c finds it: for a condition by the name that an answer would show. */
+static const struct tsm_out_column *find_column(const struct tsm_run *b, struct tsm_str name,
+                                                bool shown)
+{
+    for (size_t i = 1; i < b->shape->nshown; i++) {
+        const struct tsm_out_column *c = &b->shape->columns[i];
+        if (tsm_str_eq(shown ? c->head.name : c->name, name))
+            return c;
+    }
+    return NULL;
+}
+
+static bool note_field(void *ctx, const struct tsm_expr *e)
+{
+    struct planner *k = ctx;
+    if (e->kind == TSM_EXPR_VAR) {
+        k->field = tsm_plan_find_field(k->f->plan, e->u.var.name, e->u.var.type);
+        k->refused = k->refused || k->field == SIZE_MAX;
+    }
+    return true;
+}
+
+/* Accepts a field, or a number that is computed from fields. Such a column has no value where one
+ * of its fields has none, so any of them can give the times. */
+static bool check_column(struct planner *k, const struct tsm_out_column *c, enum tsm_type type)
+{
+    k->field = SIZE_MAX;
+    if (!c || !tsm_type_converts(c->type, type) || (c->program && !tsm_type_is_number(c->type)))
+        k->refused = true;
+    else
+        tsm_expr_walk(c->expr, note_field, k);
+    return !k->refused;
+}
+
+static size_t add_formula(struct planner *k, struct tsm_formula item)
+{
+    struct tsm_formulas *all = k->f->formulas;
+    TSM_GROW(all->items, all->n + 1, k->capitems);
+    all->items[all->n] = item;
+    return all->n++;
+}
+
+/* What the condition sees of a name that is no column. */
+static struct tsm_expr *tag_or_nothing(struct planner *k, struct tsm_str name)
+{
+    bool is_tag = tsm_names_find(k->b->series.dims, k->b->series.ndims, name) != SIZE_MAX;
+    struct tsm_expr *e = tsm_expr_new(&k->f->arena, is_tag ? TSM_EXPR_VAR : TSM_EXPR_STRING);
+    if (is_tag) {
+        e->u.var.name = name;
+        e->u.var.type = TSM_DATA_TAG;
+        tsm_plan_tag(k->f->plan, name);
+    } else {
+        e->u.string = TSM_STR("");
+    }
+    return e;
+}
+
+static bool add_named(void *ctx, const struct tsm_expr *e)
+{
+    enum { MOST_NAMES = 64 }; /* they are searched one by one */
+    struct planner *k = ctx;
+    const struct tsm_formulas *all = k->f->formulas;
+    if (e->kind != TSM_EXPR_VAR || k->refused)
+        return !k->refused;
+    struct tsm_str name = e->u.var.name;
+    const struct tsm_out_column *c = find_column(k->b, name, true);
+    enum tsm_type type = c ? tsm_type_of(e->u.var.type) : TSM_STRING;
+    if (c && type == TSM_NONE)
+        type = c->type;
+    for (size_t i = 0; i < all->n; i++) {
+        if (tsm_str_eq(all->items[i].name, name)) {
+            k->refused = all->items[i].type != type;
+            return true;
+        }
+    }
+    k->refused = all->n == MOST_NAMES;
+    if (!c || check_column(k, c, type))
+        add_formula(k, (struct tsm_formula){name, c ? c->expr : tag_or_nothing(k, name), type});
+    return true;
+}
+
+static size_t formula_for(struct planner *k, const struct tsm_out_column *c, enum tsm_type type)
+{
+    const struct tsm_formulas *all = k->f->formulas;
+    if (!c->program && c->type == type && !all->condition)
+        return SIZE_MAX;
+    for (size_t i = 0; i < all->n; i++)
+        if (all->items[i].expr == c->expr && all->items[i].type == type)
+            return i;
+    return add_formula(k, (struct tsm_formula){TSM_STR(""), c->expr, type});
+}
+
+/* The transforms around a call stay with the outer SELECT. */
+static void add_call(struct planner *k, const struct tsm_call *outer)
+{
+    struct tsm_shape *s = k->f->shape;
+    const struct tsm_out_column *c = find_column(k->b, outer->field, false);
+    enum tsm_type type = tsm_type_of(outer->arg);
+    k->refused = !check_column(k, c, type) || k->field == SIZE_MAX;
+    if (k->refused)
+        return;
+    k->f->formulas->of_call[s->ncalls] = formula_for(k, c, type);
+    s->calls[s->ncalls++] = (struct tsm_call){.fn = outer->fn,
+                                              .outer = outer->fn,
+                                              .field = k->f->plan->fields[k->field].name,
+                                              .arg = outer->arg,
+                                              .points = outer->points,
+                                              .out = outer->points,
+                                              .known = true,
+                                              .index = k->field};
+}
+
+static bool make_shape(struct tsm_run *f, const struct tsm_run *r)
+{
+    struct planner k = {.b = r->inner[0], .f = f};
+    struct tsm_arena *a = &f->arena;
+    size_t ncalls = r->shape->ncalls;
+    f->shape = tsm_arena_alloc(a, sizeof *f->shape);
+    *f->shape = (struct tsm_shape){.calls = tsm_arena_calloc(a, ncalls * sizeof *f->shape->calls),
+                                   .columns = k.b->shape->columns,
+                                   .ncolumns = 1,
+                                   .condition = k.b->shape->condition};
+    f->formulas = tsm_arena_calloc(a, sizeof *f->formulas);
+    f->formulas->of_call = tsm_arena_calloc(a, ncalls * sizeof *f->formulas->of_call);
+    if (k.b->filter) {
+        f->formulas->condition = tsm_expr_copy(a, k.b->filter);
+        tsm_expr_walk(k.b->filter, add_named, &k);
+    }
+    f->formulas->nnamed = f->formulas->n;
+    for (size_t i = 0; i < ncalls && !k.refused; i++)
+        add_call(&k, &r->shape->calls[i]);
+    return !k.refused;
+}
+
+/* ---- the SELECT ------------------------------------------------------------------------------ */
+
+static void narrow(struct tsm_compiled *c, int64_t tmin, int64_t tmax)
+{
+    c->tmin = tmin > c->tmin ? tmin : c->tmin;
+    c->tmax = tmax < c->tmax ? tmax : c->tmax;
+}
+
+static void compile(struct tsm_run *f, const struct tsm_run *r)
+{
+    const struct tsm_run *b = r->inner[0];
+    struct tsm_select *s = tsm_arena_alloc(&f->arena, sizeof *s);
+    struct tsm_compiled *c = f->c = tsm_arena_alloc(&f->arena, sizeof *c);
+    *s = *b->c->stmt;
+    s->location = r->c->stmt->location;
+    *c = *b->c;
+    c->stmt = s;
+    c->interval = r->c->interval;
+    c->offset = r->c->offset;
+    c->months = r->c->months;
+    c->parts = r->c->parts;
+    c->nparts = r->c->nparts;
+    c->fill = TSM_FILL_NULL;
+    c->carry = false;
+    narrow(c, c->shard_tmin, c->shard_tmax);
+    narrow(c, b->rows_min, b->rows_max);
+}
+
+static void set_dimensions(struct tsm_run *f, const struct tsm_run *r)
+{
+    f->series = f->groups = (struct tsm_series_table){
+        .dims = r->groups.dims, .ndims = r->groups.ndims - r->c->nparts, .outer = r->groups.outer};
+    f->plan->dimensions = f->groups.dims;
+    f->plan->ndimensions = f->groups.ndims;
+    for (size_t i = 0; i < f->groups.ndims; i++)
+        f->nested = f->nested || !f->groups.outer[i];
+    f->plan->outer = f->nested ? f->groups.outer : NULL;
+}
+
+struct tsm_run *tsm_subquery_plan_new(const struct tsm_run *r)
+{
+    if (!qualifies(r))
+        return NULL;
+    const struct tsm_run *b = r->inner[0];
+    struct tsm_run *f = tsm_alloc(sizeof *f);
+    /* With `parts`, the states of several machines are passed on as they come. */
+    *f = (struct tsm_run){
+        .q = r->q, .nsources = b->nsources, .jobs = r->jobs, .memory = r->memory, .parts = 1};
+    f->plan = tsm_arena_calloc(&f->arena, sizeof *f->plan);
+    tsm_plan_copy(f->plan, b->plan);
+    compile(f, r);
+    set_dimensions(f, r);
+    if (make_shape(f, r) && f->c->tmin <= f->c->tmax)
+        return f;
+    tsm_subquery_plan_free(f);
+    return NULL;
+}
+
+void tsm_subquery_plan_free(struct tsm_run *f)
+{
+    if (!f)
+        return;
+    tsm_free(f->formulas->items);
+    tsm_plan_release(f->plan);
+    tsm_series_table_release(&f->series);
+    tsm_series_table_release(&f->groups);
+    tsm_arena_release(&f->arena);
+    tsm_free(f);
+}
