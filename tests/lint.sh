@@ -208,6 +208,14 @@ one_mechanism() {
     git grep -nE '(->|\.)(statement|series)_(begin|end)\(' -- 'lib/*.c' 'cmd/*.c' | none
 }
 
+# Two types of one name cannot meet in one file, and mislead a search.
+unique_types() {
+    git grep -oE '^(typedef )?(struct|union|enum) tsm_\w+ \{' -- lib cmd | awk -F'[: ]' '
+        { name = $(NF - 1) }
+        name in home { print $1 ": " name " is also defined in " home[name] }
+        { home[name] = $1 }' | none
+}
+
 banned_last() {
     local file last
     for file in $(git ls-files 'lib/*.c' 'cmd/*.c'); do
@@ -284,6 +292,7 @@ check "tsc finds nothing in new JavaScript source" javascript_types
 check "includes run one way through the layers" layers
 check "calls between files run one way" no_circles
 check "threads, sleeps and metrics go through lib/base" one_mechanism
+check "no type name is defined twice" unique_types
 check "base/banned.h is included last" banned_last
 check "every C file opens with what it holds" opening_comment
 check "files are short" short_files

@@ -200,7 +200,7 @@ static int copy_shard(struct restoring *r, const struct tsm_backup_file *f, stru
     tsm_free(wal);
     if (rc != TSM_OK)
         return rc;
-    if (tsm_borders_keep(&r->part->m.meta, f->shard, r->name, f->rp, &before, &after))
+    if (tsm_interval_bounds_keep(&r->part->m.meta, f->shard, r->name, f->rp, &before, &after))
         rc = tsm_remote_writer_statement(r->writer, tsm_buf_view(&before), err);
     if (rc == TSM_OK)
         rc = tsm_export_shard(&e, shard, err);

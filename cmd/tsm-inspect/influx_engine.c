@@ -145,7 +145,7 @@ static int take_folder(struct tsm_influx_engine *e, const char *folder, bool is_
 }
 
 static int take_shard(struct tsm_influx_engine *e, const struct tsm_buckets *l,
-                      const struct tsm_source *s, struct tsm_err *err)
+                      const struct tsm_shard_source *s, struct tsm_err *err)
 {
     const struct tsm_v2_bucket *b = tsm_buckets_find(l, s->db.p);
     const struct tsm_shard_group *g = NULL;

@@ -130,7 +130,7 @@ int tsm_inspect_sources(struct tsm_inspect *in, struct tsm_sources *s, struct ts
     return TSM_OK;
 }
 
-bool tsm_inspect_same_place(const struct tsm_source *a, const struct tsm_source *b)
+bool tsm_inspect_same_place(const struct tsm_shard_source *a, const struct tsm_shard_source *b)
 {
     return tsm_str_eq(a->db, b->db) && tsm_str_eq(a->rp, b->rp);
 }
@@ -150,7 +150,7 @@ int tsm_inspect_refuse_mixture(const struct tsm_inspect *in, const struct tsm_so
     return TSM_OK;
 }
 
-void tsm_inspect_add_header(struct tsm_inspect *in, const struct tsm_source *s, bool first)
+void tsm_inspect_add_header(struct tsm_inspect *in, const struct tsm_shard_source *s, bool first)
 {
     struct tsm_buf *out = &in->out.buf;
     if (first)

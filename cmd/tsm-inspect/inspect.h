@@ -75,13 +75,13 @@ char *tsm_inspect_directory_of(const char *operand);
 /* The shards that the operands, -b and -p stand for. */
 int tsm_inspect_sources(struct tsm_inspect *in, struct tsm_sources *s, struct tsm_err *err);
 /* Whether both belong to the same database and policy. */
-bool tsm_inspect_same_place(const struct tsm_source *a, const struct tsm_source *b);
+bool tsm_inspect_same_place(const struct tsm_shard_source *a, const struct tsm_shard_source *b);
 /* TSM_EUSAGE when the output would mix points of several databases without --header: nobody could
  * tell them apart. */
 int tsm_inspect_refuse_mixture(const struct tsm_inspect *in, const struct tsm_sources *s,
                                struct tsm_err *err);
 /* Prints comments with the database and the policy. `influx -import` reads them. */
-void tsm_inspect_add_header(struct tsm_inspect *in, const struct tsm_source *s, bool first);
+void tsm_inspect_add_header(struct tsm_inspect *in, const struct tsm_shard_source *s, bool first);
 /* A sink in the format of -f, or else in `format`. tsm_inspect_close_sink() ends it; with a code
  * other than TSM_OK it only frees it. */
 struct tsm_sink *tsm_inspect_open_sink(struct tsm_inspect *in, const char *format);

@@ -14,7 +14,7 @@
 
 struct printer {
     struct tsm_inspect *in;
-    const struct tsm_source *place; /* whose header comes before the next line, or NULL */
+    const struct tsm_shard_source *place; /* whose header comes before the next line, or NULL */
     bool begun;
 };
 
@@ -44,7 +44,7 @@ static void close_shards(struct opened *o)
 }
 
 static int open_shards(struct tsm_inspect *in, const struct tsm_sources *s,
-                       const struct tsm_source *place, struct opened *o, struct tsm_err *err)
+                       const struct tsm_shard_source *place, struct opened *o, struct tsm_err *err)
 {
     int rc = TSM_OK;
     *o = (struct opened){.shards = tsm_calloc(s->n, sizeof(struct tsm_shard *))};
@@ -57,7 +57,7 @@ static int open_shards(struct tsm_inspect *in, const struct tsm_sources *s,
     return rc;
 }
 
-static bool has_place(const struct tsm_sources *s, size_t n, const struct tsm_source *place)
+static bool has_place(const struct tsm_sources *s, size_t n, const struct tsm_shard_source *place)
 {
     for (size_t i = 0; i < n; i++)
         if (tsm_inspect_same_place(&s->items[i], place))
@@ -66,8 +66,8 @@ static bool has_place(const struct tsm_sources *s, size_t n, const struct tsm_so
 }
 
 static int compare_place(struct tsm_inspect *in, struct tsm_difference *d,
-                         const struct tsm_sources *a, const struct tsm_source *in_a,
-                         const struct tsm_sources *b, const struct tsm_source *in_b,
+                         const struct tsm_sources *a, const struct tsm_shard_source *in_a,
+                         const struct tsm_sources *b, const struct tsm_shard_source *in_b,
                          struct tsm_err *err)
 {
     struct opened x, y = {0};
@@ -135,7 +135,7 @@ static void put_missing_policies(struct tsm_inspect *in, const struct tsm_meta *
         for (size_t k = 0, n = 0; k < db->nrps && (present || first); k++) {
             const struct tsm_rp *rp = &db->rps[k];
             if ((present && tsm_meta_rp(present, rp->name)) ||
-                !has_place(s, s->n, &(struct tsm_source){.db = db->name, .rp = rp->name}))
+                !has_place(s, s->n, &(struct tsm_shard_source){.db = db->name, .rp = rp->name}))
                 continue;
             if (first && n++ == 0)
                 put_policy(in, db, first, present);

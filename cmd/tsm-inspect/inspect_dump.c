@@ -360,7 +360,7 @@ static int dump_file(struct tsm_dump *d, const char *path, struct tsm_err *err)
 }
 
 /* The TSM files of a folder, and of those below it that hold shards. */
-static int dump_source(struct tsm_dump *d, const struct tsm_source *s, struct tsm_err *err)
+static int dump_source(struct tsm_dump *d, const struct tsm_shard_source *s, struct tsm_err *err)
 {
     int c = TSM_OK;
     for (size_t i = 0; i < s->nfiles && c == TSM_OK; i++)

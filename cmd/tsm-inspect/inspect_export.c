@@ -60,8 +60,8 @@ static int read_range(const struct tsm_inspect *in, struct tsm_selection *e, str
     return c;
 }
 
-static int export_source(struct tsm_inspect *in, struct tsm_export *e, const struct tsm_source *s,
-                         struct tsm_err *err)
+static int export_source(struct tsm_inspect *in, struct tsm_export *e,
+                         const struct tsm_shard_source *s, struct tsm_err *err)
 {
     struct tsm_shard *shard;
     if (in->common.verbose && !s->unselected)
@@ -94,7 +94,7 @@ static int export_sources(struct tsm_inspect *in, struct tsm_export *e, const st
     if (full)
         add_statements(&in->out.buf, s);
     for (size_t i = 0; i < s->n && c == TSM_OK; i++) {
-        const struct tsm_source *source = &s->items[i];
+        const struct tsm_shard_source *source = &s->items[i];
         if ((in->header || full) && begins_policy(s, i))
             tsm_inspect_add_header(in, source, i == 0 && !full);
         if (full && begins_policy(s, i))

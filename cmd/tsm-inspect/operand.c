@@ -57,7 +57,7 @@ static int add_folder(struct tsm_inspect *in, const char *path, uint64_t group,
         return tsm_err_set(err, TSM_EUSAGE,
                            "%s: has only one group's values: give the URL of the cluster", path);
     for (size_t i = kept; i < s->n; i++) {
-        struct tsm_source x = s->items[i];
+        struct tsm_shard_source x = s->items[i];
         struct tsm_database *db;
         struct tsm_rp *rp;
         struct tsm_shard_group *g;
@@ -149,7 +149,7 @@ void tsm_operand_close(struct tsm_operand *o)
     tsm_client_free(o->client);
 }
 
-int tsm_operand_shard(struct tsm_inspect *in, const struct tsm_source *s,
+int tsm_operand_shard(struct tsm_inspect *in, const struct tsm_shard_source *s,
                       const struct tsm_damage *damage, struct tsm_shard **shard,
                       struct tsm_err *err)
 {

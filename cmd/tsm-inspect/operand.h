@@ -25,7 +25,7 @@ void tsm_operand_close(struct tsm_operand *o);
 /* Runs before any output: refuses a mixture of policies, and notes the tags of the shards. */
 int tsm_operand_check(struct tsm_inspect *in, const struct tsm_sources *s, struct tsm_err *err);
 /* Opens a shard with only the selected keys. The caller closes it, also after an error. */
-int tsm_operand_shard(struct tsm_inspect *in, const struct tsm_source *s,
+int tsm_operand_shard(struct tsm_inspect *in, const struct tsm_shard_source *s,
                       const struct tsm_damage *damage, struct tsm_shard **shard,
                       struct tsm_err *err);
 /* Returns the error for options that select no point, and discards the buffered header. */

@@ -44,7 +44,7 @@ static void skip_row(void *ctx, const struct tsm_series_head *h, const struct ts
 /* Only a query tells what is behind a proxy. */
 static int find_kind(struct loader *l, struct tsm_err *err)
 {
-    struct tsm_row_reader reader = tsm_row_reader(skip_row, NULL);
+    struct tsm_row_sink reader = tsm_row_sink(skip_row, NULL);
     l->copier.ours = true;
     int rc = ask(l, TSM_STR("SHOW DATABASES"), &reader.sink, err);
     l->copier.ours = rc == TSM_OK;

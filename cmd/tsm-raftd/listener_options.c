@@ -55,7 +55,7 @@ static const char *value_of(struct reader *r, const char *option, const char *te
     return v.all[v.n == r->n ? r->i : v.n - 1];
 }
 
-static void complete_udp(struct reader *r, struct tsm_listener *l)
+static void complete_udp(struct reader *r, struct tsm_inlet_listener *l)
 {
     const char *precision = value_of(r, "precision", r->o->precision);
     l->unit = *precision ? tsm_precision_unit(tsm_str_of(precision)) : 1;
@@ -89,7 +89,7 @@ static void add_items(struct reader *r, const char *option, const char *text,
     }
 }
 
-static void complete_graphite(struct reader *r, struct tsm_listener *l)
+static void complete_graphite(struct reader *r, struct tsm_inlet_listener *l)
 {
     const char *protocol = value_of(r, "protocol", r->o->protocol);
     const char *separator = strcmp(r->o->separator, ",") == 0
@@ -106,7 +106,7 @@ static void complete_graphite(struct reader *r, struct tsm_listener *l)
     l->max_connections = (size_t)r->o->max_connections;
 }
 
-static void read_addresses(struct reader *r, struct tsm_listener *all)
+static void read_addresses(struct reader *r, struct tsm_inlet_listener *all)
 {
     struct items binds = split(r->o->bind, "\n,", r->a);
     struct tsm_address address;
@@ -126,12 +126,12 @@ static void read_addresses(struct reader *r, struct tsm_listener *all)
 }
 
 static const char *read_family(struct reader r,
-                               void (*complete)(struct reader *, struct tsm_listener *),
+                               void (*complete)(struct reader *, struct tsm_inlet_listener *),
                                struct tsm_listeners_options *out)
 {
     read_addresses(&r, out->listeners + out->n);
     for (; r.i < r.n; r.i++) {
-        struct tsm_listener *l = &out->listeners[out->n++];
+        struct tsm_inlet_listener *l = &out->listeners[out->n++];
         l->database = value_of(&r, "database", r.o->database);
         l->rp = value_of(&r, "retention-policy", r.o->rp);
         if (!*l->database)

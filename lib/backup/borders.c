@@ -29,8 +29,8 @@ static void add_statement(struct tsm_buf *out, struct tsm_str db, struct tsm_str
     tsm_buf_printf(out, " SHARD DURATION %llds", (long long)seconds);
 }
 
-bool tsm_borders_keep(const struct tsm_meta *backup, uint64_t shard, struct tsm_str db,
-                      struct tsm_str rp, struct tsm_buf *before, struct tsm_buf *after)
+bool tsm_interval_bounds_keep(const struct tsm_meta *backup, uint64_t shard, struct tsm_str db,
+                              struct tsm_str rp, struct tsm_buf *before, struct tsm_buf *after)
 {
     struct tsm_database *database;
     struct tsm_rp *policy;

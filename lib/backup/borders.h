@@ -12,7 +12,7 @@
 
 /* Appends the statements to run before and after the points of a shard of `backup` are written to
  * this database and policy. False: none are needed. */
-bool tsm_borders_keep(const struct tsm_meta *backup, uint64_t shard, struct tsm_str db,
-                      struct tsm_str rp, struct tsm_buf *before, struct tsm_buf *after);
+bool tsm_interval_bounds_keep(const struct tsm_meta *backup, uint64_t shard, struct tsm_str db,
+                              struct tsm_str rp, struct tsm_buf *before, struct tsm_buf *after);
 
 #endif

@@ -39,7 +39,7 @@ int tsm_ask_rows(struct tsm_asker *a, struct tsm_str query, tsm_row_fn *take, vo
                  struct tsm_err *err)
 {
     uint64_t rows = 0;
-    struct tsm_row_reader s = tsm_row_reader(take, ctx);
+    struct tsm_row_sink s = tsm_row_sink(take, ctx);
     s.sink.statement_end = end_statement;
     return tsm_ask(a, query, false, &s.sink, &rows, err);
 }

@@ -6,7 +6,7 @@
 #define TSM_CLI_ASKER_H
 
 #include "net/client/client.h"
-#include "query/context/row_reader.h"
+#include "query/context/row_sink.h"
 #include "query/query.h"
 
 struct tsm_asker {

@@ -13,7 +13,7 @@
 #include "store/disk/sweep.h"
 #include "base/banned.h"
 
-static int plan_shard(struct tsm_compact *c, const struct tsm_source *source,
+static int plan_shard(struct tsm_compact *c, const struct tsm_shard_source *source,
                       const struct tsm_plan_options *opt, const struct tsm_damage *damage,
                       struct tsm_compactions *plan, struct tsm_err *err)
 {
@@ -60,7 +60,8 @@ static int print_item(struct tsm_compact *c, const struct tsm_compaction *item, 
     return rc;
 }
 
-static int print_shard(struct tsm_compact *c, const struct tsm_source *source, struct tsm_err *err)
+static int print_shard(struct tsm_compact *c, const struct tsm_shard_source *source,
+                       struct tsm_err *err)
 {
     struct tsm_compactions plan;
     struct tsm_plan_options opt = plan_options(c);
@@ -144,7 +145,7 @@ static bool has_tsm(const struct tsm_compact *c, const char *dir)
     return has;
 }
 
-static void run_shard(struct tsm_compact *c, const struct tsm_source *source)
+static void run_shard(struct tsm_compact *c, const struct tsm_shard_source *source)
 {
     char text[TSM_SHARD_TEXT_MAX];
     struct tsm_compact_shard s;
@@ -160,7 +161,7 @@ static void run_shard(struct tsm_compact *c, const struct tsm_source *source)
 
 /* ---- all shards ------------------------------------------------------------------------------ */
 
-static bool is_expired(const struct tsm_expired_shards *l, const struct tsm_source *source)
+static bool is_expired(const struct tsm_expired_shards *l, const struct tsm_shard_source *source)
 {
     for (size_t i = 0; i < l->n; i++)
         if (l->items[i].shard == source->id && tsm_str_eq(l->items[i].db, source->db) &&
@@ -201,7 +202,7 @@ static void sweep(const struct tsm_compact *c)
 }
 
 /* A compaction would make the loss permanent. */
-static bool is_incomplete(struct tsm_compact *c, const struct tsm_source *source)
+static bool is_incomplete(struct tsm_compact *c, const struct tsm_shard_source *source)
 {
     char *lack = tsm_inventory_judge(c->fs, source->path).lack;
     if (!lack)
@@ -231,7 +232,7 @@ static int look_at_all(struct tsm_compact *c, bool print, struct tsm_err *err)
     if (!print && !c->dry_run && !c->beside_daemon)
         sweep(c);
     for (size_t i = 0; i < sources.n && rc == TSM_OK && !tsm_compact_is_over(c); i++) {
-        const struct tsm_source *source = &sources.items[i];
+        const struct tsm_shard_source *source = &sources.items[i];
         if (is_expired(&expired, source) || is_incomplete(c, source) ||
             !tsm_fs_exists(c->fs, source->path) || !has_tsm(c, source->path))
             continue;

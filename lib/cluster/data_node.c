@@ -29,7 +29,7 @@
 #include "cluster/subscriptions.h"
 #include "cluster/tap.h"
 #include "cluster/sharding/type_answers.h"
-#include "cluster/recovery/visits.h"
+#include "cluster/recovery/external_changes.h"
 #include "proxy/watch.h"
 #include "raft/legacy.h"
 #include "store/disk/data_dir.h"
@@ -542,7 +542,7 @@ int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_
         rc = tsm_node_failure(n, err);
     }
     if (rc == TSM_OK && opt->yields)
-        rc = tsm_visits_begin(n->fs, n->dir, err);
+        rc = tsm_external_changes_begin(n->fs, n->dir, err);
     if (rc == TSM_OK && !n->grouped) /* before the first request */
         tsm_node_raise_level(n);
     if (rc == TSM_OK)

@@ -224,7 +224,7 @@ struct round {
 };
 
 /* When the list has changed, other copies are missing: then the next round begins. */
-static bool go_on(void *ctx, const struct tsm_repair *r)
+static bool go_on(void *ctx, const struct tsm_store_repair *r)
 {
     const struct round *o = ctx;
     struct tsm_stores *s = o->s;
@@ -306,12 +306,12 @@ static bool repair(struct tsm_stores *s)
 {
     struct round o;
     begin_round(&o, s);
-    struct tsm_repair r = {.stores = o.stores,
-                           .n = o.n,
-                           .replicas = s->opt.replicas,
-                           .io_limit = s->opt.io_limit,
-                           .go_on = go_on,
-                           .ctx = &o};
+    struct tsm_store_repair r = {.stores = o.stores,
+                                 .n = o.n,
+                                 .replicas = s->opt.replicas,
+                                 .io_limit = s->opt.io_limit,
+                                 .go_on = go_on,
+                                 .ctx = &o};
     struct tsm_err err = {0};
     int64_t began = tsm_monotonic();
     tell_list(&o);

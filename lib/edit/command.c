@@ -329,7 +329,7 @@ int tsm_edit_command_parse(struct tsm_edit_command *c, const struct tsm_edit_arg
     return r->where ? parse_where(c, r->where, now, err) : TSM_OK;
 }
 
-int tsm_edit_command_bind(struct tsm_edit_command *c, const struct tsm_slip_schema *schema,
+int tsm_edit_command_bind(struct tsm_edit_command *c, const struct tsm_typo_schema *schema,
                           struct tsm_err *err)
 {
     struct visit v = {.keys = schema->keys,
@@ -337,7 +337,7 @@ int tsm_edit_command_bind(struct tsm_edit_command *c, const struct tsm_slip_sche
                       .deletes = c->verb == TSM_EDIT_DELETE_VALUES,
                       .err = err};
     struct tsm_buf text = {0};
-    v.rc = tsm_delete_check_slips(c->where, schema, err);
+    v.rc = tsm_delete_check_typos(c->where, schema, err);
     if (c->verb == TSM_EDIT_FIELD_TO_TAG)
         v.operand = c->tag[TSM_BEFORE];
     else if (c->verb == TSM_EDIT_DELETE_VALUES ||

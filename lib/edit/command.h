@@ -3,7 +3,7 @@
 #define TSM_EDIT_COMMAND_H
 
 #include "edit/edit.h"
-#include "query/change/delete_slip.h"
+#include "query/change/delete_typos.h"
 
 /* The numbers go into the names of saved files. */
 enum tsm_edit_command_kind {
@@ -57,7 +57,7 @@ static inline bool tsm_edit_changes_measurement(const struct tsm_edit_command *c
 int tsm_edit_command_parse(struct tsm_edit_command *c, const struct tsm_edit_arguments *r,
                            int64_t now, struct tsm_err *err);
 /* Decides which names are tags and which are fields. TSM_EUSAGE or TSM_EQUERY for wrong ones. */
-int tsm_edit_command_bind(struct tsm_edit_command *c, const struct tsm_slip_schema *schema,
+int tsm_edit_command_bind(struct tsm_edit_command *c, const struct tsm_typo_schema *schema,
                           struct tsm_err *err);
 void tsm_edit_command_release(struct tsm_edit_command *c);
 

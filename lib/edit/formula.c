@@ -18,7 +18,7 @@ struct check {
     struct check *next;
     enum tsm_token op;
     enum tsm_type type;
-    const struct tsm_program *left, *right;
+    const struct tsm_expr_program *left, *right;
 };
 
 struct formula {
@@ -50,7 +50,7 @@ static size_t input_of(void *formula, const struct tsm_expr *e, enum tsm_type *t
     return i;
 }
 
-static const struct tsm_program *compile(struct formula *f, const struct tsm_expr *e)
+static const struct tsm_expr_program *compile(struct formula *f, const struct tsm_expr *e)
 {
     return tsm_program_new(&f->arena, e, TSM_RULES_SELECT, input_of, f);
 }
@@ -150,7 +150,7 @@ static int find_faults(struct formula *f, size_t n, struct tsm_err *err)
     return rc;
 }
 
-static int run_rows(struct formula *f, const struct tsm_program *p, tsm_edit_result_fn *take,
+static int run_rows(struct formula *f, const struct tsm_expr_program *p, tsm_edit_result_fn *take,
                     void *ctx, struct tsm_err *err)
 {
     struct tsm_cells out;
@@ -183,7 +183,7 @@ int tsm_edit_formula(const struct tsm_expr *e, const struct tsm_edit_chunk *c,
     tsm_expr_walk(e, note_name, &f.names);
     find_inputs(&f, c, s);
     tsm_expr_walk(e, add_check, &f);
-    const struct tsm_program *p = compile(&f, tsm_reduce(&f.arena, e, NULL));
+    const struct tsm_expr_program *p = compile(&f, tsm_reduce(&f.arena, e, NULL));
     while (rc == TSM_OK && f.leader.at < f.leader.run->n)
         rc = run_rows(&f, p, take, ctx, err);
     tsm_program_space_free(f.left);

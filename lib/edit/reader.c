@@ -12,7 +12,7 @@ enum { LISTED_VALUES = 64 }; /* of one tag in a condition */
 int tsm_edit_ask(struct tsm_edit_reader *r, struct tsm_str text, tsm_row_fn *take, void *ctx,
                  struct tsm_err *err)
 {
-    struct tsm_row_reader rows = tsm_row_reader(take, ctx);
+    struct tsm_row_sink rows = tsm_row_sink(take, ctx);
     return r->copier.ask(r->copier.ctx, text, &rows.sink, err);
 }
 
@@ -85,7 +85,7 @@ void tsm_edit_reader_release(struct tsm_edit_reader *r)
 struct schema {
     struct tsm_edit_reader *r;
     const struct tsm_edit_command *c;
-    struct tsm_name_set keys;    /* as in struct tsm_slip_schema */
+    struct tsm_name_set keys;    /* as in struct tsm_typo_schema */
     struct tsm_edit_tally types; /* of a policy, under the new names */
     bool any;                    /* the answer has a row */
     bool twin;                   /* it has a measurement that InfluxQL takes for ours */
@@ -173,7 +173,7 @@ int tsm_edit_reader_bind(struct tsm_edit_reader *r, struct tsm_edit_command *c, 
     for (size_t i = 0; i < r->npolicies && rc == TSM_OK; i++)
         rc = list_keys(&s, i, err);
     if (rc == TSM_OK)
-        rc = tsm_edit_command_bind(c, &(struct tsm_slip_schema){&s.keys, has_value, &s}, err);
+        rc = tsm_edit_command_bind(c, &(struct tsm_typo_schema){&s.keys, has_value, &s}, err);
     tsm_name_set_release(&s.keys);
     return rc;
 }

@@ -15,7 +15,7 @@
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/time.h"
-#include "sys/litter.h"
+#include "sys/ignored_files.h"
 #include "sys/space.h"
 #include "base/banned.h"
 

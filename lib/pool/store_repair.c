@@ -49,7 +49,7 @@ static int compare(const void *a, const void *b)
                : (x->object.digest < y->object.digest) - (x->object.digest > y->object.digest);
 }
 
-static int read_lists(struct tsm_repair *r, struct copies *c, struct tsm_err *err)
+static int read_lists(struct tsm_store_repair *r, struct copies *c, struct tsm_err *err)
 {
     int rc = TSM_OK;
     for (unsigned i = 0; i < r->n && rc == TSM_OK; i++) {
@@ -79,7 +79,7 @@ struct object {
     unsigned order[TSM_STORES_MOST];
 };
 
-static struct object object_at(const struct tsm_repair *r, const struct copies *c, size_t at)
+static struct object object_at(const struct tsm_store_repair *r, const struct copies *c, size_t at)
 {
     const char *urls[TSM_STORES_MOST];
     struct object o = {c->items[at].name, &c->items[at].object, &c->items[at], 0, {0}, {0}, {0}};
@@ -96,7 +96,7 @@ static struct object object_at(const struct tsm_repair *r, const struct copies *
 
 /* The copies that an object lacks. What a store that does not answer has is not known, so nobody
  * may count on it. */
-static unsigned missing_of(const struct tsm_repair *r, const struct object *o)
+static unsigned missing_of(const struct tsm_store_repair *r, const struct object *o)
 {
     unsigned belongs = 0, missing = 0;
     for (size_t i = 0; i < r->n && belongs < r->replicas; i++) {
@@ -107,7 +107,7 @@ static unsigned missing_of(const struct tsm_repair *r, const struct object *o)
     return o->newest->gone ? 0 : missing;
 }
 
-static void count(struct tsm_repair *r, const struct copies *c)
+static void count(struct tsm_store_repair *r, const struct copies *c)
 {
     r->objects = r->bytes = r->missing = r->missing_bytes = 0;
     for (size_t at = 0; at < c->n;) {
@@ -122,7 +122,7 @@ static void count(struct tsm_repair *r, const struct copies *c)
 }
 
 /* The object was removed: all stores learn it, and when all of them know it, they forget it. */
-static int spread_mark(struct tsm_repair *r, const struct object *o, struct tsm_err *err)
+static int spread_mark(struct tsm_store_repair *r, const struct object *o, struct tsm_err *err)
 {
     int rc = TSM_OK;
     bool all = true;
@@ -138,7 +138,7 @@ static int spread_mark(struct tsm_repair *r, const struct object *o, struct tsm_
 }
 
 /* Copies the object to this store from one that has it. */
-static int copy_to(struct tsm_repair *r, struct object *o, unsigned to, struct tsm_err *err)
+static int copy_to(struct tsm_store_repair *r, struct object *o, unsigned to, struct tsm_err *err)
 {
     int rc = TSM_EBUSY;
     for (size_t i = 0; i < r->n && rc != TSM_OK && rc != TSM_ENOSPC; i++)
@@ -155,7 +155,7 @@ static int copy_to(struct tsm_repair *r, struct object *o, unsigned to, struct t
     return rc;
 }
 
-static int spread(struct tsm_repair *r, struct object *o, struct tsm_err *err)
+static int spread(struct tsm_store_repair *r, struct object *o, struct tsm_err *err)
 {
     unsigned good = 0;
     bool belongs[TSM_STORES_MOST] = {0};
@@ -189,7 +189,7 @@ static int spread(struct tsm_repair *r, struct object *o, struct tsm_err *err)
     return rc;
 }
 
-int tsm_repair_run(struct tsm_repair *r, struct tsm_err *err)
+int tsm_repair_run(struct tsm_store_repair *r, struct tsm_err *err)
 {
     struct copies c = {0};
     int rc = read_lists(r, &c, err), first = rc;

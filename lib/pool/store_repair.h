@@ -18,13 +18,13 @@ struct tsm_repair_store {
     uint64_t objects, bytes;         /* filled: what it has */
 };
 
-struct tsm_repair {
+struct tsm_store_repair {
     struct tsm_repair_store *stores;
     size_t n;
     unsigned replicas;
     uint64_t io_limit; /* bytes a second; 0: no limit */
     /* Called after each object: false ends the repair. */
-    bool (*go_on)(void *ctx, const struct tsm_repair *r);
+    bool (*go_on)(void *ctx, const struct tsm_store_repair *r);
     void *ctx;
 
     /* filled, also after an error */
@@ -36,6 +36,6 @@ struct tsm_repair {
 
 /* TSM_EBUSY: a store did not answer; TSM_ESTOP: go_on() has ended it. Copies that could not be made
  * stay among the missing ones. */
-int tsm_repair_run(struct tsm_repair *r, struct tsm_err *err);
+int tsm_repair_run(struct tsm_store_repair *r, struct tsm_err *err);
 
 #endif

@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "net/client/answer_msgpack.h"
-#include "query/context/row_reader.h"
+#include "query/context/row_sink.h"
 #include "query/context/rows_stream.h"
 #include "base/banned.h"
 
@@ -82,7 +82,7 @@ int tsm_asking_run(const struct tsm_asking *a, struct tsm_str query, struct tsm_
 /* ---- an answer as texts ---------------------------------------------------------------------- */
 
 struct lister {
-    struct tsm_row_reader reader;
+    struct tsm_row_sink reader;
     struct tsm_listing *out;
 };
 
@@ -116,7 +116,7 @@ static void add_row(void *ctx, const struct tsm_series_head *head, const struct 
 int tsm_asking_list(const struct tsm_asking *a, struct tsm_str query, struct tsm_listing *out,
                     struct tsm_err *err)
 {
-    struct lister l = {tsm_row_reader(add_row, &l), out};
+    struct lister l = {tsm_row_sink(add_row, &l), out};
     uint64_t rows = 0;
     int rc = tsm_asking_run(a, query, &l.reader.sink, &rows, err);
     if (rc == TSM_OK && !l.reader.statements)

@@ -20,7 +20,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "format/wal.h"
-#include "sys/litter.h"
+#include "sys/ignored_files.h"
 #include "sys/unshare.h"
 #include "base/banned.h"
 

@@ -6,7 +6,7 @@
 
 static void give_map(struct tsm_request *r)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     if (tsm_call_need_admin(r) && tsm_call_enter(r)) {
         tsm_meta_unref(call->meta); /* the login has used an older copy */
         call->meta = NULL;

@@ -148,7 +148,7 @@ static void foresee_expiry(struct tsm_query_ctx *q, const struct tsm_statement *
 {
     const struct tsm_statement show = {.kind = TSM_STATEMENT_SHOW_SHARDS};
     struct tsm_forecast f = {.st = st, .now = q->opt->now};
-    struct tsm_row_reader reader = tsm_row_reader(tsm_forecast_add, &f);
+    struct tsm_row_sink reader = tsm_row_sink(tsm_forecast_add, &f);
     struct tsm_err cause = {0};
     const struct tsm_database *db = tsm_query_ctx_meta(q, &cause) == TSM_OK
                                         ? tsm_meta_database(q->meta, st->u.ddl.database)

@@ -16,7 +16,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "raft/log_impl.h"
-#include "sys/litter.h"
+#include "sys/ignored_files.h"
 #include "base/banned.h"
 
 enum { ALIGNMENT = 4096, SEGMENT_LEAST = 256 << 10 };

@@ -9,7 +9,7 @@ enum {
     DENIAL_MS = 300, /* a single rejection may just be late */
 };
 
-unsigned tsm_pace_allow(struct tsm_pace *p, uint64_t now, uint64_t match,
+unsigned tsm_pace_allow(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                         const struct raft_append_entries *a)
 {
     unsigned n = a->n_entries;
@@ -30,7 +30,7 @@ unsigned tsm_pace_allow(struct tsm_pace *p, uint64_t now, uint64_t match,
     return n;
 }
 
-bool tsm_pace_hear(struct tsm_pace *p, uint64_t now, uint64_t match,
+bool tsm_pace_hear(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                    const struct raft_append_entries_result *a)
 {
     p->ready = a->capacity != TSM_RAFT_NO_ROOM;

@@ -14,7 +14,7 @@
 enum { TSM_RAFT_NO_ROOM = 1 };
 
 /* Of one member in one term; begins as zeros. Times are in milliseconds. */
-struct tsm_pace {
+struct tsm_raft_pace {
     uint64_t sent;  /* the last entry of the last message with entries */
     uint64_t match; /* what the member had acknowledged at the last repetition */
     uint64_t repeat_at, wait;
@@ -23,10 +23,10 @@ struct tsm_pace {
 };
 
 /* How many of the entries of this message to send. match: the last one that is acknowledged. */
-unsigned tsm_pace_allow(struct tsm_pace *p, uint64_t now, uint64_t match,
+unsigned tsm_pace_allow(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                         const struct raft_append_entries *a);
 /* Notes a response. True: the member has lost entries that it had acknowledged. */
-bool tsm_pace_hear(struct tsm_pace *p, uint64_t now, uint64_t match,
+bool tsm_pace_hear(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                    const struct raft_append_entries_result *a);
 
 #endif

@@ -15,7 +15,7 @@ struct tsm_replica_follower {
     uint64_t id, term;
     uint64_t told; /* to be committed; see tell_commit() */
     uint64_t answered_at;
-    struct tsm_pace pace;
+    struct tsm_raft_pace pace;
 };
 
 struct tsm_replica {

@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "raft/state.h"
-#include "sys/litter.h"
+#include "sys/ignored_files.h"
 #include "sys/space.h"
 #include "base/banned.h"
 

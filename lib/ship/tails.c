@@ -23,7 +23,7 @@ static int open_tail(const struct tsm_fs *fs, const char *path, struct tsm_map_f
     return rc;
 }
 
-static int add_tail(struct tsm_ship *s, const struct tsm_source *shard, const char *name,
+static int add_tail(struct tsm_ship *s, const struct tsm_shard_source *shard, const char *name,
                     struct tsm_manifest *m, struct tsm_err *err)
 {
     struct tsm_map_file map;
@@ -47,8 +47,8 @@ static int add_tail(struct tsm_ship *s, const struct tsm_source *shard, const ch
     return TSM_OK;
 }
 
-static int add_shard(struct tsm_ship *s, const struct tsm_source *shard, struct tsm_manifest *m,
-                     struct tsm_err *err)
+static int add_shard(struct tsm_ship *s, const struct tsm_shard_source *shard,
+                     struct tsm_manifest *m, struct tsm_err *err)
 {
     struct tsm_names names = {0};
     int rc = tsm_fs_list(s->fs, shard->path, &names, err);

@@ -20,14 +20,14 @@
 
 static struct {
     pthread_mutex_t mutex;
-    struct tsm_watched *first;
+    struct tsm_guarded_map *first;
     size_t page;
     _Atomic uint64_t errors;
 } mappings = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
-struct tsm_watched *tsm_watch_mapping(const uint8_t *data, size_t size, const char *path)
+struct tsm_guarded_map *tsm_watch_mapping(const uint8_t *data, size_t size, const char *path)
 {
-    struct tsm_watched *w = tsm_calloc(1, sizeof *w + strlen(path) + 1);
+    struct tsm_guarded_map *w = tsm_calloc(1, sizeof *w + strlen(path) + 1);
     memcpy(w->path, path, strlen(path) + 1);
     w->data = data;
     w->size = size;
@@ -41,7 +41,7 @@ struct tsm_watched *tsm_watch_mapping(const uint8_t *data, size_t size, const ch
     return w;
 }
 
-void tsm_unwatch_mapping(struct tsm_watched *w)
+void tsm_unwatch_mapping(struct tsm_guarded_map *w)
 {
     if (!w)
         return;
@@ -70,7 +70,7 @@ static bool replace_page(uintptr_t address)
 {
     bool replaced = false;
     pthread_mutex_lock(&mappings.mutex);
-    struct tsm_watched *w = mappings.first;
+    struct tsm_guarded_map *w = mappings.first;
     while (w && address - (uintptr_t)w->data >= w->size)
         w = w->next;
     if (w) {

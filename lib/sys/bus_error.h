@@ -12,8 +12,8 @@
 #include <stdint.h>
 
 /* A mapping that the handler knows. A fault anywhere else still kills the process. */
-struct tsm_watched {
-    struct tsm_watched *next, **link;
+struct tsm_guarded_map {
+    struct tsm_guarded_map *next, **link;
     const uint8_t *data;
     size_t size;
     _Atomic size_t failed; /* 1 + the offset of the first page that failed; 0: none */
@@ -21,8 +21,8 @@ struct tsm_watched {
 };
 
 void tsm_catch_bus_errors(void);
-struct tsm_watched *tsm_watch_mapping(const uint8_t *data, size_t size, const char *path);
-void tsm_unwatch_mapping(struct tsm_watched *w); /* NULL is allowed */
+struct tsm_guarded_map *tsm_watch_mapping(const uint8_t *data, size_t size, const char *path);
+void tsm_unwatch_mapping(struct tsm_guarded_map *w); /* NULL is allowed */
 /* Pages that have failed in this process. Loops check their mappings only when it has risen. */
 uint64_t tsm_bus_errors(void);
 

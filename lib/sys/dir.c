@@ -13,7 +13,7 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "base/wait.h"
-#include "sys/litter.h"
+#include "sys/ignored_files.h"
 #include "base/banned.h"
 
 /* Some shares have no fsync for a folder. Nothing else would make its entries more durable. */
@@ -57,7 +57,7 @@ static char *join(const char *dir, const char *name)
     return tsm_buf_detach(&b, NULL);
 }
 
-/* Sets *stays if folders have to stay for their remnants (sys/litter.h). */
+/* Sets *stays if folders have to stay for their remnants (sys/ignored_files.h). */
 static int remove_tree(const struct tsm_fs *fs, const char *path, bool *stays, struct tsm_err *err)
 {
     bool below = false;
@@ -205,7 +205,7 @@ static int list_once(const struct tsm_fs *fs, const char *dir, struct tsm_names 
     }
     size_t kept = 0;
     for (size_t i = 0; i < out->n; i++) {
-        if (tsm_fs_is_litter(fs, dir, out->names[i]))
+        if (tsm_fs_is_ignored(fs, dir, out->names[i]))
             tsm_free(out->names[i]);
         else
             out->names[kept++] = out->names[i];

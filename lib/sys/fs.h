@@ -147,8 +147,8 @@ struct tsm_map_file {
     const struct tsm_fs *fs;
     const uint8_t *data;
     size_t size;
-    struct tsm_watched *watched; /* NULL: no page can fail */
-    bool copied;                 /* data is a copy, to save a mapping (sys/map_budget.h) */
+    struct tsm_guarded_map *watched; /* NULL: no page can fail */
+    bool copied;                     /* data is a copy, to save a mapping (sys/map_budget.h) */
 };
 
 #define TSM_UNREADABLE "input/output error" /* ends the message about a bad sector */

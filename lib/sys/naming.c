@@ -46,7 +46,7 @@ static bool is_plain(struct tsm_str name)
     return true;
 }
 
-/* Its prefix makes the file litter (sys/litter.h), which no listing shows. */
+/* Its prefix makes the file litter (sys/ignored_files.h), which no listing shows. */
 static const char *probe(struct tsm_buf *path, const char *folder, uint32_t id, struct tsm_str name)
 {
     tsm_buf_reset(path);

@@ -534,7 +534,7 @@ static void its_segment_in_the_log_of_influxd_excuses_no_loss(void **state)
     (void)state;
     make_history(false);
     assert_int_equal(tsm_fs_make_dirs(&tsm_fs_posix, in_temp("meta"), NULL), TSM_OK);
-    assert_int_equal(tsm_inventory_settle(&tsm_fs_posix, shard, "test", NULL, NULL, NULL), TSM_OK);
+    assert_int_equal(tsm_inventory_recover(&tsm_fs_posix, shard, "test", NULL, NULL, NULL), TSM_OK);
     run_delete("a", ALL);
     assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, shard, NULL), TSM_OK);
     assert_int_equal(tsm_fs_make_dirs(&tsm_fs_posix, shard, NULL), TSM_OK);

@@ -17,7 +17,7 @@
 #include "edit/edit.h"
 #include "edit/lines.h"
 #include "edit/reader.h"
-#include "query/context/row_reader.h"
+#include "query/context/row_sink.h"
 #include "query/query.h"
 #include "temp_dir.h"
 
@@ -187,7 +187,7 @@ static void take_row(void *grid, const struct tsm_series_head *h, const struct t
 static bool holds(struct grid expected)
 {
     struct grid g = {0};
-    struct tsm_row_reader r = tsm_row_reader(take_row, &g);
+    struct tsm_row_sink r = tsm_row_sink(take_row, &g);
     MUST(w.real.ask(w.real.ctx,
                     TSM_STR("SELECT *::field FROM m WHERE time < 1d GROUP BY *;"
                             "SELECT *::field FROM n WHERE time < 1d GROUP BY *;"
@@ -336,7 +336,7 @@ static struct grid begin(void)
                                           .database = TSM_STR("db"),
                                           .jobs = 1,
                                           .memory = 256 << 20};
-    struct tsm_row_reader none = tsm_row_reader(NULL, NULL);
+    struct tsm_row_sink none = tsm_row_sink(NULL, NULL);
     struct grid g = {0};
     snprintf(w.dir, sizeof w.dir, "%s/data", temp_dir);
     snprintf(w.file, sizeof w.file, "%s/data/saved", temp_dir);

@@ -217,11 +217,14 @@ static void add_tombstone(const char *dir, const char *name, const char *key, in
     char text[300];
     const char *path = text;
     snprintf(text, sizeof text, "%s/%.*s.tombstone", dir, (int)strcspn(name, "."), name);
-    struct tsm_edit edit = {
-        .fs = &tsm_fs_posix, .reason = "delete", .verb = TSM_EDIT_WRITE, .paths = &path, .n = 1};
-    assert_int_equal(tsm_edit_announce(&edit, NULL), TSM_OK);
+    struct tsm_inventory_edit edit = {.fs = &tsm_fs_posix,
+                                      .reason = "delete",
+                                      .verb = TSM_INVENTORY_WRITE,
+                                      .paths = &path,
+                                      .n = 1};
+    assert_int_equal(tsm_inventory_announce(&edit, NULL), TSM_OK);
     make_tombstone(dir, name, key, tmin, tmax);
-    assert_int_equal(tsm_edit_record(&edit, TSM_OK, NULL), TSM_OK);
+    assert_int_equal(tsm_inventory_record(&edit, TSM_OK, NULL), TSM_OK);
 }
 
 /* As a delete works: tombstones beside the files, a record in the log, with all locks of the log.

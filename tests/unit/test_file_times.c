@@ -44,7 +44,7 @@ static void put(const char *name, const char *text)
 
 static void settle(void)
 {
-    OK(tsm_inventory_settle(fs, in_temp(SHARD), "test", NULL, NULL, NULL));
+    OK(tsm_inventory_recover(fs, in_temp(SHARD), "test", NULL, NULL, NULL));
 }
 
 static const struct tsm_open_files *look(void)

@@ -81,7 +81,7 @@ static int set_up(void **state)
         must(tsm_fs_make_dirs(&tsm_fs_posix, folder(shard), &err), &err);
         for (int i = 0; i < FILES; i++)
             write_file(shard, i, i + 1);
-        must(tsm_inventory_settle(&tsm_fs_posix, folder(shard), "test", NULL, NULL, &err), &err);
+        must(tsm_inventory_recover(&tsm_fs_posix, folder(shard), "test", NULL, NULL, &err), &err);
     }
     budget = (struct tsm_map_budget){.max_mappings = LIMIT, .max_copied = PLENTY};
     mapped = journal_reads = suspicions = 0;
@@ -227,12 +227,12 @@ static void test_a_file_with_a_bad_sector_is_mapped(void **state)
 
 static void test_edits_read_the_journal_only_after_others(void **state)
 {
-    struct tsm_edit edit = {.fs = &fs, .reason = "delete"};
+    struct tsm_inventory_edit edit = {.fs = &fs, .reason = "delete"};
     (void)state;
     for (int i = 0; i < FILES; i++)
         must(i == FILES / 2
                  ? tsm_inventory_remove_file(&tsm_fs_posix, "delete", file_path(1, i), &err)
-                 : tsm_edit_file(&edit, NULL, file_path(1, i), &err),
+                 : tsm_inventory_edit_file(&edit, NULL, file_path(1, i), &err),
              &err);
     assert_int_equal(edit.inventory.n, 0);
     assert_in_range(journal_reads, 2, 10); /* also opened for fsync */

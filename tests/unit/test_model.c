@@ -430,7 +430,8 @@ static int evict_some(struct compacting *c, const char *dir, struct tsm_err *err
     return rc;
 }
 
-static int compact_shard(struct compacting *c, const struct tsm_source *s, struct tsm_err *err)
+static int compact_shard(struct compacting *c, const struct tsm_shard_source *s,
+                         struct tsm_err *err)
 {
     struct tsm_compaction_run run = {
         .fs = &fs, .dir = s->path, .jobs = c->jobs, .memory = 64 << 20};

@@ -10,7 +10,7 @@
 #include "edit/store.h"
 #include "format/tombstone.h"
 #include "query/change/row_list.h"
-#include "query/context/row_reader.h"
+#include "query/context/row_sink.h"
 #include "query/query.h"
 #include "temp_dir.h"
 
@@ -109,7 +109,7 @@ static void ignore(void *ctx, const struct tsm_series_head *head, const struct t
 static int run(const char *text, uint64_t *rows)
 {
     struct tsm_err err;
-    struct tsm_row_reader reader = tsm_row_reader(ignore, NULL);
+    struct tsm_row_sink reader = tsm_row_sink(ignore, NULL);
     return tsm_query_run(&options, tsm_str_of(text), &reader.sink, rows, &err);
 }
 

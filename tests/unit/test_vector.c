@@ -213,7 +213,7 @@ static void filters(void **state)
         for (size_t k = 0; k < 2; k++) {
             struct tsm_program_space *space = tsm_program_space_new();
             struct tsm_expr *e = tsm_expr_binary(&a, ops[round % 6], variable(&a, "x"), right[k]);
-            struct tsm_program *p = tsm_program_new(&a, e, TSM_RULES_FIELDS, input_of, in);
+            struct tsm_expr_program *p = tsm_program_new(&a, e, TSM_RULES_FIELDS, input_of, in);
             assert_int_equal(tsm_program_filter(p, space, NULL, in, n, masks[k], &counts[k], NULL),
                              TSM_OK);
             tsm_program_space_free(space);

@@ -157,7 +157,7 @@ static void lead(struct tsm_files *f)
     bool look = f->look;
     f->look = false;
     pthread_mutex_unlock(&f->mutex);
-    if (!look || (tsm_files_find_cut(f, 0, &cut) && tsm_files_tell(f, &cut)))
+    if (!look || (tsm_files_find_cut(f, 0, &cut) && tsm_files_propose_lists(f, &cut)))
         return;
     pthread_mutex_lock(&f->mutex);
     f->look = true;
@@ -184,7 +184,7 @@ static void work(struct tsm_files *f)
     for (uint64_t shard = 0; (item = tsm_files_next(f, &shard));) {
         check_if_due(f, item);
         if (peers && tsm_files_are_current(f))
-            tsm_files_settle(f, item, tsm_node_leads(n));
+            tsm_files_reconcile(f, item, tsm_node_leads(n));
     }
     tsm_files_report(f);
     if (peers && st.leads && tsm_files_are_current(f))

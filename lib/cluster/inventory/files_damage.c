@@ -148,11 +148,11 @@ static int compare(struct tsm_files *f, struct tsm_files_item *item, struct tsm_
         atomic_store(&item->compared_at, began);
     if (v->damaged) /* only its record can have failed, which the next check tries again */
         rc = TSM_OK;
-    if (rc == TSM_OK && tsm_inventory_is_unsettled(v)) {
+    if (rc == TSM_OK && tsm_inventory_needs_recovery(v)) {
         struct tsm_folders folders = {.fs = fs, .dir = f->node->dir, .warn = say, .ctx = f->node};
         if (!v->id && !atomic_load(&f->node->reclaimed))
             tsm_folders_recall(&folders, item->shard, false);
-        rc = tsm_inventory_settle(fs, item->folder, TSM_FILES_HOLDER, say, f->node, err);
+        rc = tsm_inventory_recover(fs, item->folder, TSM_FILES_HOLDER, say, f->node, err);
         tsm_files_note_result(f, item, rc, err);
         tsm_inventory_release(v);
         rc = tsm_inventory_check(fs, item->folder, v, err);

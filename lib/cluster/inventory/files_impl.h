@@ -223,7 +223,7 @@ struct tsm_files_points tsm_files_count(struct tsm_files *f, const char *folder)
 /* ---- files_settle.c; with `work` ---- */
 
 /* Compares with the group's list, if that is due, and takes over what differs. */
-void tsm_files_settle(struct tsm_files *f, struct tsm_files_item *item, bool leads);
+void tsm_files_reconcile(struct tsm_files *f, struct tsm_files_item *item, bool leads);
 /* Keeps aside the files that the inventory does not list. */
 int tsm_files_keep_unlisted(struct tsm_files *f, const struct tsm_files_item *item,
                             const struct tsm_snapshot_shard *but, struct tsm_err *err);
@@ -231,7 +231,7 @@ int tsm_files_keep_unlisted(struct tsm_files *f, const struct tsm_files_item *it
 /* ---- files_tell.c ---- */
 
 /* Proposes the lists of all shards that have changed. False: some are still to come. */
-bool tsm_files_tell(struct tsm_files *f, const struct tsm_files_cut *cut);
+bool tsm_files_propose_lists(struct tsm_files *f, const struct tsm_files_cut *cut);
 bool tsm_files_answer_tails(struct tsm_files *f, struct tsm_str question,
                             struct tsm_raft_answer *answer);
 

@@ -279,7 +279,7 @@ static int settle(struct settling *s, uint64_t index, uint64_t edit, struct tsm_
     return rc;
 }
 
-void tsm_files_settle(struct tsm_files *f, struct tsm_files_item *item, bool leads)
+void tsm_files_reconcile(struct tsm_files *f, struct tsm_files_item *item, bool leads)
 {
     struct settling s = {.source = {f, item->shard}, .item = item};
     struct tsm_buf bytes = {0};

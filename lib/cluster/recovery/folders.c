@@ -8,7 +8,7 @@
 #include "base/time.h"
 #include "cluster/recovery/stamp.h"
 #include "cluster/state/entry.h"
-#include "cluster/recovery/visits.h"
+#include "cluster/recovery/external_changes.h"
 #include "influxql/parser.h"
 #include "meta/meta_agreed.h"
 #include "raft/recover.h"
@@ -414,9 +414,9 @@ static int decide(struct comparison *c, struct tsm_err *err)
     const struct tsm_folders *f = c->f;
     struct tsm_err cause = {0};
     int loaded = tsm_meta_load(f->fs, f->dir, &c->found, &cause);
-    struct tsm_visits visits = {0};
+    struct tsm_external_changes visits = {0};
     if (f->yields && !c->clean)
-        visits = tsm_visits_find(f->fs, f->dir, &c->found);
+        visits = tsm_external_changes_find(f->fs, f->dir, &c->found);
     bool replaced = loaded != TSM_OK || is_replaced(c) || visits.replaced;
     bool outdated = !replaced && !c->clean && is_outdated(c);
     bool stopped = c->clean, foreign = !replaced && is_foreign(c);
@@ -506,7 +506,9 @@ int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err)
         if (f->warn)
             f->warn(f->ctx, mixed.msg);
     }
-    return rc == TSM_OK && !f->yields && !f->dry_run ? tsm_visits_forget(f->fs, f->dir, err) : rc;
+    return rc == TSM_OK && !f->yields && !f->dry_run
+               ? tsm_external_changes_forget(f->fs, f->dir, err)
+               : rc;
 }
 
 static int find_conflict(struct comparison *c, struct tsm_err *err)

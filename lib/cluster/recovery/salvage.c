@@ -5,7 +5,7 @@
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/recovery/folders.h"
-#include "cluster/recovery/visits.h"
+#include "cluster/recovery/external_changes.h"
 #include "influxql/parser.h"
 #include "raft/recover.h"
 #include "raft/salvage.h"

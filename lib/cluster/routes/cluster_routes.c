@@ -204,7 +204,7 @@ static bool may_give_meta(struct tsm_request *r)
 /* Databases, policies and users with their hashes: for a proxy in front of the group. */
 static void give_meta(struct tsm_request *r)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     if (tsm_call_need_admin(r) && tsm_call_enter(r) && may_give_meta(r)) {
         if (tsm_parameter(&r->url, TSM_STR("known")).n)
             tsm_raft_note_lease(tsm_node_sharding(r->ctx)->raft, TSM_LEASE);

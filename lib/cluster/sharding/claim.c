@@ -5,7 +5,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/sharding/sharding.h"
-#include "query/context/row_reader.h"
+#include "query/context/row_sink.h"
 #include "query/query.h"
 #include "base/banned.h"
 
@@ -42,7 +42,7 @@ int tsm_node_claim(struct tsm_sharding *n, uint64_t group,
         rc = tsm_err_set(err, TSM_EBUSY, "the map does not have this group yet");
     for (size_t i = 0; i < m->ndatabases && rc == TSM_OK; i++) {
         struct names names = {.db = &m->databases[i]};
-        struct tsm_row_reader reader = tsm_row_reader(note_missing, &names);
+        struct tsm_row_sink reader = tsm_row_sink(note_missing, &names);
         struct tsm_query_options o = {.fs = n->fs,
                                       .backend = n->backend,
                                       .database = m->databases[i].name,

@@ -256,7 +256,7 @@ static bool needs_login(const struct tsm_request *r)
 /* True: the password is right. slow: as in tsm_api_log_in(). */
 static bool check_password(struct tsm_request *r, const struct credentials *c, bool *slow)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     const struct tsm_meta *meta = call->meta;
     struct tsm_password_cache *known = call->api->passwords;
     const struct tsm_user *u = find_user(meta, c->user);
@@ -283,7 +283,7 @@ static bool check_password(struct tsm_request *r, const struct credentials *c, b
  * in tsm_api_log_in(). */
 static bool refresh_users(struct tsm_request *r, bool *slow)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
     if (!s->freshness || (r->route->needs & TSM_API_GIVES_USERS))
         return true;
@@ -367,7 +367,7 @@ bool tsm_api_log_in(struct tsm_request *r, bool *slow)
 /* On a thread for the catalog. The login was decided by the old copy. */
 static void await_catalog(struct tsm_request *r)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     tsm_request_share(r); /* its account is in use after the answer */
     tsm_account_enter(&r->account);
     tsm_freshness_await(call->api->service->freshness, r->started - TSM_LEASE);

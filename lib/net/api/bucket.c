@@ -6,7 +6,7 @@
 #include "net/api/audit.h"
 #include "net/api/routed.h"
 #include "query/change/change.h"
-#include "query/change/delete_slip.h"
+#include "query/change/delete_typos.h"
 #include "query/context/access.h"
 #include "query/delete_rows.h"
 #include "base/banned.h"
@@ -110,10 +110,10 @@ static int relay(struct tsm_request *r, const struct tsm_relayed *what, struct t
 /* A server to which the statement is relayed checks it itself. */
 static int check_delete(struct tsm_request *r, const struct tsm_relayed *what, struct tsm_err *err)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
     const struct tsm_statement *st = what->ast->statements;
-    if (st->kind != TSM_STATEMENT_DELETE || !tsm_delete_may_slip(st->u.show.condition))
+    if (st->kind != TSM_STATEMENT_DELETE || !tsm_delete_may_have_typo(st->u.show.condition))
         return TSM_OK;
     struct tsm_account *account = tsm_account_enter(NULL);
     tsm_call_enter_query(r);
@@ -138,7 +138,7 @@ static int check_delete(struct tsm_request *r, const struct tsm_relayed *what, s
 
 static int carry_out(struct tsm_request *r, const struct tsm_relayed *what, struct tsm_err *err)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
     struct tsm_query_scope *scope = tsm_call_scope(r, what->database);
     const struct tsm_backend *backend = tsm_call_backend(r, scope);
@@ -152,7 +152,7 @@ static int carry_out(struct tsm_request *r, const struct tsm_relayed *what, stru
 
 bool tsm_bucket_change(struct tsm_request *r, struct tsm_str database, struct tsm_str statement)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     struct tsm_ast ast;
     struct tsm_err err = {0};
     const struct tsm_relayed what = {

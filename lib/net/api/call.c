@@ -76,7 +76,7 @@ static bool choose(struct tsm_request *r, struct tsm_str accept)
     };
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
         if (matches(accept, types[i].type)) {
-            struct tsm_call *call = tsm_call(r);
+            struct tsm_api_call *call = tsm_call(r);
             call->format = types[i].format;
             call->rows_stream = types[i].rows_stream;
             r->type = call->rows_stream ? "application/json" : types[i].type;
@@ -165,7 +165,7 @@ static bool is_large_write(const struct tsm_request *r)
 
 void tsm_call_begin(void *api, struct tsm_request *r)
 {
-    struct tsm_call *call = r->state = tsm_arena_calloc(&r->arena, sizeof *call);
+    struct tsm_api_call *call = r->state = tsm_arena_calloc(&r->arena, sizeof *call);
     call->api = api;
     call->opt = r->opt->settings;
     call->pretty = tsm_str_eq(tsm_parameter(&r->url, TSM_STR("pretty")), TSM_STR("true"));
@@ -195,7 +195,7 @@ struct tsm_map_version tsm_call_map(const struct tsm_request *r)
 
 bool tsm_call_is_behind(struct tsm_request *r)
 {
-    const struct tsm_call *call = tsm_call(r);
+    const struct tsm_api_call *call = tsm_call(r);
     struct tsm_map_version by = tsm_call_map(r);
     if (call->caught_up || !by.known || !tsm_call_need_meta(r))
         return false;
@@ -265,7 +265,7 @@ bool tsm_call_enter(struct tsm_request *r)
 
 bool tsm_call_catch_up(struct tsm_request *r)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
     const struct tsm_meta *newer;
     struct tsm_err err = {0};
@@ -317,7 +317,7 @@ void tsm_call_stream(struct tsm_request *r)
 
 void tsm_call_release(struct tsm_request *r)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     if (!call)
         return;
     tsm_buf_release(&call->parse_errors);
@@ -352,7 +352,7 @@ static void mask_signal_words(int status, char *text, size_t n)
 
 void tsm_call_error(struct tsm_request *r, struct tsm_str message)
 {
-    const struct tsm_call *call = tsm_call(r);
+    const struct tsm_api_call *call = tsm_call(r);
     char *text = tsm_strndup(message.p, message.n);
     message = tsm_str(text, message.n);
     if (r->route && (r->route->needs & TSM_API_WRITES))
@@ -461,7 +461,7 @@ void tsm_call_skip_missing(const struct tsm_request *r, struct tsm_call_skipped 
 
 bool tsm_call_need_meta(struct tsm_request *r)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     struct tsm_err err = {0};
     const struct tsm_backend *backend = call->api->service->backend;
     int rc = call->meta ? TSM_OK : backend->meta(backend->ctx, &call->meta, &err);

@@ -82,7 +82,7 @@ struct tsm_api {
 
 /* ---- a call: a request to the API ------------------------------------------------------------ */
 
-struct tsm_call {
+struct tsm_api_call {
     struct tsm_api *api;
     const struct tsm_api_options *opt; /* as they were when the request began */
     enum tsm_format format;            /* of the answer, by the Accept header */
@@ -108,7 +108,7 @@ struct tsm_call {
     bool only_points;   /* its statements read or delete points, and need no fresh catalog */
 };
 
-static inline struct tsm_call *tsm_call(const struct tsm_request *r)
+static inline struct tsm_api_call *tsm_call(const struct tsm_request *r)
 {
     return r->state;
 }

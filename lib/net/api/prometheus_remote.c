@@ -86,7 +86,7 @@ static void tell_written(struct tsm_request *r, uint64_t samples)
 static void withhold(struct tsm_request *r, enum tsm_prometheus_version version,
                      const struct tsm_prometheus_dropped *d)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     struct tsm_buf text = {0};
     const struct {
         uint64_t n;
@@ -174,7 +174,7 @@ static int run_query(struct tsm_request *r, struct tsm_str text, const struct ts
                      struct tsm_str database, const struct tsm_query_scope *scope,
                      struct tsm_sink *sink, struct tsm_err *err)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     struct tsm_service *service = call->api->service;
     const struct tsm_api_options *opt = call->opt;
     struct tsm_query_options qo = {

@@ -134,7 +134,7 @@ static struct tsm_str trim(struct tsm_str s)
 static struct tsm_sink *make_sink(struct tsm_query_request *q)
 {
     struct tsm_request *r = q->r;
-    const struct tsm_call *call = tsm_call(r);
+    const struct tsm_api_call *call = tsm_call(r);
     const struct tsm_api_options *opt = call->opt;
     struct tsm_result_options ro = {
         .format = call->format,
@@ -300,7 +300,7 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
 {
     struct tsm_call_skipped skipped;
     struct tsm_request *r = q->r;
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     struct tsm_service *service = call->api->service;
     const struct tsm_api_options *opt = call->opt;
     struct tsm_query_options qo = {
@@ -525,7 +525,7 @@ static bool read_index_version(struct tsm_query_request *q)
 /* The lease does not cover new placements, which a strong read wants to see. */
 static void look_at_catalog(const struct tsm_query_request *q)
 {
-    struct tsm_call *call = tsm_call(q->r);
+    struct tsm_api_call *call = tsm_call(q->r);
     const struct tsm_service *s = call->api->service;
     call->only_points = !s->plain;
     for (size_t i = 0; i < q->ast.nstatements; i++) {

@@ -51,7 +51,7 @@ static uint64_t tighter(struct tsm_str *text, uint64_t own)
 /* Those of tsm_call_add_limits() hold for this query, too. */
 static void take_limits(struct tsm_request *r, struct tsm_str limits)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     call->row_limit = tighter(&limits, call->row_limit);
     call->control.max_buckets = tighter(&limits, call->control.max_buckets);
     uint64_t own = (uint64_t)call->opt->query_timeout, timeout = tighter(&limits, own);
@@ -61,7 +61,7 @@ static void take_limits(struct tsm_request *r, struct tsm_str limits)
 
 struct tsm_query_scope *tsm_call_scope(struct tsm_request *r, struct tsm_str database)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
     if (!s->begin_query || call->control.operation || (is_node_of_cluster(r) && !is_for_cluster(r)))
         return NULL;

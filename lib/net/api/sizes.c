@@ -8,7 +8,7 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "query/context/process_stats.h"
-#include "query/context/row_reader.h"
+#include "query/context/row_sink.h"
 #include "query/query.h"
 #include "query/show/show.h"
 #include "sys/machine.h"
@@ -120,7 +120,7 @@ static void take_number(void *number, const struct tsm_series_head *head,
 static int ask(struct tsm_sizes *s, struct tsm_str database, const char *question,
                struct tsm_statistic *answer, struct tsm_err *err)
 {
-    struct tsm_row_reader reader = tsm_row_reader(take_number, &answer->value);
+    struct tsm_row_sink reader = tsm_row_sink(take_number, &answer->value);
     uint64_t memory = MEMORY;
     tsm_memory_fit(&memory, 6, 16);
     const struct tsm_query_options opt = {.fs = &tsm_fs_posix,

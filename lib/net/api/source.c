@@ -33,7 +33,7 @@ static int tell_skipped(const struct tsm_buf *texts, struct tsm_sink *sink, stru
 
 static int answer(struct tsm_request *r, struct tsm_sink *sink, struct tsm_err *err)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     const struct tsm_service *service = call->api->service;
     struct tsm_query_options qo = {
         .fs = &tsm_fs_posix,

@@ -10,7 +10,7 @@
 #include "net/api/routes.h"
 #include "net/api/sizes.h"
 #include "query/context/process_stats.h"
-#include "query/context/row_reader.h"
+#include "query/context/row_sink.h"
 #include "result/cell_text.h"
 #include "base/banned.h"
 
@@ -124,7 +124,7 @@ static void add_member(void *out, const struct tsm_series_head *head,
 int tsm_api_vars_text(const struct tsm_api *api, bool sizes, struct tsm_buf *out,
                       struct tsm_err *err)
 {
-    struct tsm_row_reader members = tsm_row_reader(add_member, out);
+    struct tsm_row_sink members = tsm_row_sink(add_member, out);
     char now[TSM_TIME_TEXT_MAX], started[TSM_TIME_TEXT_MAX];
     int64_t t = tsm_now();
     size_t nnow = tsm_format_rfc3339(now, t), nstarted = tsm_format_rfc3339(started, api->started);

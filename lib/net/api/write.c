@@ -156,7 +156,7 @@ static void refuse(struct tsm_request *r, int code, const char *message)
 
 static void answer(struct tsm_request *r, const struct tsm_write_result *result)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     struct tsm_api *api = call->api;
     uint64_t rejected = result->rejected + call->withheld;
     uint64_t stored = call->points - (rejected < call->points ? rejected : call->points);
@@ -238,7 +238,7 @@ static bool is_consistency(struct tsm_str level)
 static bool parse(struct write *w, int64_t unit)
 {
     struct tsm_request *r = w->r;
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     struct tsm_line_options opt = {.unit = unit, .now = TSM_TIME_OPEN};
     TSM_API_COUNT(call->api, write_bytes, r->body.len);
     if (r->body.len >= TSM_SPARES_BODY)
@@ -356,7 +356,7 @@ static void learn_hand_over(struct tsm_request *r)
 
 static bool waits_for_news(struct tsm_request *r, struct tsm_str database, struct tsm_str rp)
 {
-    struct tsm_call *call = tsm_call(r);
+    struct tsm_api_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
     if ((!s->enter && !s->in_cluster) || call->caught_up || !database.n || !tsm_call_need_meta(r))
         return false;
@@ -462,7 +462,7 @@ static void limit_times(struct tsm_request *r, const struct tsm_write_to *to,
 enum tsm_ignored tsm_write_ignores(const struct tsm_request *r)
 {
     struct tsm_str asked = tsm_parameter(&r->url, TSM_STR("limits"));
-    const struct tsm_call *call = tsm_call(r);
+    const struct tsm_api_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
     if (!asked.n || s->plain ||
         (tsm_call_asks_rights(r) ? !tsm_access_is_admin(call->meta, r->user)

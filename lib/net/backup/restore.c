@@ -268,7 +268,7 @@ static int write_shard(const struct shard_run *run, struct tsm_export *e, struct
                        struct tsm_err *err)
 {
     struct tsm_buf before = {0}, after = {0};
-    tsm_borders_keep(run->backup, run->shard, run->database, run->rp, &before, &after);
+    tsm_interval_bounds_keep(run->backup, run->shard, run->database, run->rp, &before, &after);
     alter(run, &before);
     int rc = tsm_export_shard(e, shard, err);
     alter(run, &after);

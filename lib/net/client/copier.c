@@ -18,7 +18,7 @@
 #include "base/utf8.h"
 #include "format/line_fit.h"
 #include "influxql/ast.h"
-#include "query/context/row_reader.h"
+#include "query/context/row_sink.h"
 #include "base/banned.h"
 
 enum { REQUEST_BYTES = 16 << 10, BATCH_BYTES = 512 << 10 };
@@ -33,7 +33,7 @@ struct group { /* a row of SHOW SHARD GROUPS */
 };
 
 struct run {
-    struct tsm_row_reader reader; /* first */
+    struct tsm_row_sink reader; /* first */
     struct tsm_copier *c;
     struct tsm_str database, rp;
     struct tsm_buf policy; /* "database"."policy". */
@@ -150,7 +150,7 @@ static int on_message(struct tsm_sink *s, const char *level, const char *text, s
 /* Runs r->text. */
 static int list(struct run *r, tsm_row_fn *take, void *ctx, struct tsm_err *err)
 {
-    r->reader = tsm_row_reader(take, ctx);
+    r->reader = tsm_row_sink(take, ctx);
     r->reader.sink.message = on_message;
     int rc = r->c->ask(r->c->ctx, tsm_buf_view(&r->text), &r->reader.sink, err);
     tsm_buf_reset(&r->text);

@@ -14,7 +14,7 @@
 
 enum { DATAGRAM_MAX = 60000 };
 
-static enum tsm_delivery delivery_of(const struct tsm_response *head)
+static enum tsm_send_result delivery_of(const struct tsm_response *head)
 {
     if (head->code == TSM_EBUSY || head->status == 408 || head->status == 502)
         return TSM_DELIVERY_AWAY;
@@ -24,8 +24,8 @@ static enum tsm_delivery delivery_of(const struct tsm_response *head)
                                         : TSM_DELIVERY_REFUSED;
 }
 
-static enum tsm_delivery send_http(struct tsm_destination *d, struct tsm_str database,
-                                   struct tsm_str rp, struct tsm_str lines, struct tsm_err *err)
+static enum tsm_send_result send_http(struct tsm_destination *d, struct tsm_str database,
+                                      struct tsm_str rp, struct tsm_str lines, struct tsm_err *err)
 {
     const struct tsm_client_options opt = {
         .url = d->url, .stop = d->stop, .timeout = d->timeout, .without_ping = true};
@@ -87,10 +87,10 @@ static size_t datagram_length(struct tsm_str lines)
     return lines.n;
 }
 
-static enum tsm_delivery send_udp(struct tsm_destination *d, struct tsm_str lines,
-                                  struct tsm_err *err)
+static enum tsm_send_result send_udp(struct tsm_destination *d, struct tsm_str lines,
+                                     struct tsm_err *err)
 {
-    enum tsm_delivery delivery = TSM_DELIVERY_TAKEN;
+    enum tsm_send_result delivery = TSM_DELIVERY_TAKEN;
     int rc = d->has_socket ? TSM_OK : open_udp(d, err);
     if (rc != TSM_OK)
         return rc == TSM_EUSAGE ? TSM_DELIVERY_REFUSED : TSM_DELIVERY_AWAY;
@@ -109,8 +109,9 @@ static enum tsm_delivery send_udp(struct tsm_destination *d, struct tsm_str line
     return delivery;
 }
 
-enum tsm_delivery tsm_destination_send(struct tsm_destination *d, struct tsm_str database,
-                                       struct tsm_str rp, struct tsm_str lines, struct tsm_err *err)
+enum tsm_send_result tsm_destination_send(struct tsm_destination *d, struct tsm_str database,
+                                          struct tsm_str rp, struct tsm_str lines,
+                                          struct tsm_err *err)
 {
     return strncmp(d->url, "udp://", 6) == 0 ? send_udp(d, lines, err)
                                              : send_http(d, database, rp, lines, err);

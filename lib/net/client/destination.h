@@ -5,7 +5,7 @@
 #include "net/client/client.h"
 
 /* What became of a request. */
-enum tsm_delivery {
+enum tsm_send_result {
     TSM_DELIVERY_TAKEN,
     TSM_DELIVERY_AWAY,       /* nothing was taken; it may be later */
     TSM_DELIVERY_UNANSWERED, /* all of it may have been taken */
@@ -24,9 +24,9 @@ struct tsm_destination {
 };
 
 /* err has the cause, unless the lines were taken. */
-enum tsm_delivery tsm_destination_send(struct tsm_destination *d, struct tsm_str database,
-                                       struct tsm_str rp, struct tsm_str lines,
-                                       struct tsm_err *err);
+enum tsm_send_result tsm_destination_send(struct tsm_destination *d, struct tsm_str database,
+                                          struct tsm_str rp, struct tsm_str lines,
+                                          struct tsm_err *err);
 void tsm_destination_release(struct tsm_destination *d);
 
 #endif

@@ -7,7 +7,7 @@
 #include "base/map.h"
 #include "net/client/answer_msgpack.h"
 #include "influxql/parser.h"
-#include "query/context/row_reader.h"
+#include "query/context/row_sink.h"
 #include "query/context/rows_stream.h"
 #include "base/banned.h"
 
@@ -165,7 +165,7 @@ static int ask_msgpack(struct tsm_client *c, struct remote_query *q,
 static int learn_tags(struct tsm_client *c, struct remote_query *q,
                       const struct tsm_remote_query *what, struct tsm_err *err)
 {
-    struct tsm_row_reader reader = tsm_row_reader(note_tag, q);
+    struct tsm_row_sink reader = tsm_row_sink(note_tag, q);
     struct tsm_answer_options opt = {.sink = &reader.sink};
     struct tsm_remote_query show = {.text = TSM_STR("SHOW TAG KEYS"), .database = what->database};
     uint64_t rows;

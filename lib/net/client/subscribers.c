@@ -241,13 +241,13 @@ static void catch_up(struct tsm_subscribers *s)
 }
 
 /* Without the mutex. */
-static enum tsm_delivery deliver(struct lane *l, const struct write *w, struct tsm_err *err)
+static enum tsm_send_result deliver(struct lane *l, const struct write *w, struct tsm_err *err)
 {
     const struct feed *f = l->queue->feed;
     const struct tsm_subscribers_options *opt = &f->all->opt;
     struct tsm_str lines = tsm_str(w->bytes, w->n);
     struct tsm_buf text = {0};
-    enum tsm_delivery delivery = TSM_DELIVERY_SPOILT;
+    enum tsm_send_result delivery = TSM_DELIVERY_SPOILT;
     int rc = opt->render ? opt->render(opt->ctx, lines, &text, err) : TSM_OK;
     if (rc == TSM_OK && !atomic_load(&f->ended))
         delivery = tsm_destination_send(&l->destination, f->database, f->rp,
@@ -257,7 +257,7 @@ static enum tsm_delivery deliver(struct lane *l, const struct write *w, struct t
 }
 
 /* The write of a failed request stays in the queue. */
-static void pause_lane(struct lane *l, enum tsm_delivery delivery, const char *why)
+static void pause_lane(struct lane *l, enum tsm_send_result delivery, const char *why)
 {
     int64_t now = tsm_monotonic();
     l->pause = !l->pause ? FIRST_PAUSE : l->pause < LONGEST_PAUSE ? 2 * l->pause : l->pause;
@@ -268,7 +268,7 @@ static void pause_lane(struct lane *l, enum tsm_delivery delivery, const char *w
             l->queue->nlanes > 1 ? "trying the next destination" : "its writes wait");
 }
 
-static void settle(struct lane *l, struct item *i, enum tsm_delivery delivery, const char *why)
+static void settle(struct lane *l, struct item *i, enum tsm_send_result delivery, const char *why)
 {
     struct queue *q = l->queue;
     bool ended = atomic_load(&q->feed->ended);
@@ -298,7 +298,7 @@ static void send_item(struct lane *l, struct item **at)
     l->busy = true;
     pthread_cond_broadcast(&q->changed);
     pthread_mutex_unlock(&s->mutex);
-    enum tsm_delivery delivery = deliver(l, i->write, &err);
+    enum tsm_send_result delivery = deliver(l, i->write, &err);
     pthread_mutex_lock(&s->mutex);
     l->busy = false;
     settle(l, i, delivery, err.msg);

@@ -30,7 +30,7 @@ void tsm_collector_tell(struct tsm_collector *c, bool at_end)
 {
     static const char *const what[TSM_TROUBLE_KINDS] = {"points rejected", "points lost",
                                                         "datagrams dropped", "waits"};
-    const struct tsm_listener *l = &c->listener;
+    const struct tsm_inlet_listener *l = &c->listener;
     int64_t now = tsm_monotonic();
     for (size_t i = 0; i < TSM_TROUBLE_KINDS; i++) {
         struct tsm_trouble *t = &c->troubles[i];
@@ -175,7 +175,7 @@ static const char *quoted(const char *name, struct tsm_arena *a)
 
 int tsm_collector_start(struct tsm_collector *c, struct tsm_err *err)
 {
-    const struct tsm_listener *l = &c->listener;
+    const struct tsm_inlet_listener *l = &c->listener;
     struct tsm_arena *a = &c->statements;
     const char *db = quoted(l->database, a);
     pthread_mutex_init(&c->mutex, NULL);

@@ -38,7 +38,7 @@ struct tsm_collected {
 };
 
 struct tsm_collector {
-    struct tsm_listener listener;
+    struct tsm_inlet_listener listener;
     const struct tsm_listeners_options *opt;
     struct tsm_sockets sockets;
     struct tsm_job receiver, writer;

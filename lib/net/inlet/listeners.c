@@ -85,7 +85,7 @@ static void fill_row(struct tsm_collector *c, struct tsm_metric *cells, size_t c
     memcpy(cells, row, columns * sizeof *row);
 }
 
-static const char *labels_of(const struct tsm_listener *l, struct tsm_arena *a)
+static const char *labels_of(const struct tsm_inlet_listener *l, struct tsm_arena *a)
 {
     struct tsm_buf list = {0};
     tsm_metric_label(&list, "bind", tsm_str_of(l->bind));

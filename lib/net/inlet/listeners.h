@@ -5,7 +5,7 @@
 #include "format/graphite.h"
 #include "net/api/service.h"
 
-struct tsm_listener {
+struct tsm_inlet_listener {
     const char *bind;                    /* HOST:PORT or :PORT */
     const char *database;                /* made when the first points come */
     const char *rp;                      /* empty: the default policy; made only for Graphite */
@@ -17,7 +17,7 @@ struct tsm_listener {
 
 /* What the pointers lead to outlives the listeners. */
 struct tsm_listeners_options {
-    struct tsm_listener *listeners;
+    struct tsm_inlet_listener *listeners;
     size_t n;
     const struct tsm_service *service;
     void (*log)(void *ctx, const char *message);

@@ -6,7 +6,7 @@
 #include "influxql/extension.h"
 #include "meta/used_fields.h"
 #include "query/change/delete_check.h"
-#include "query/change/delete_slip.h"
+#include "query/change/delete_typos.h"
 #include "query/expr/reduce.h"
 #include "query/plan/tag_filter.h"
 #include "base/banned.h"
@@ -23,7 +23,7 @@ struct planner {
     bool marked;               /* it has a name such as v::field */
     struct tsm_name_set marked_names;
     struct tsm_name_set measurements, fields, tags;
-    struct tsm_name_set keys;   /* all names, as in struct tsm_slip_schema */
+    struct tsm_name_set keys;   /* all names, as in struct tsm_typo_schema */
     struct tsm_name_set listed; /* the policies of the parts */
     /* of the answer that comes */
     struct tsm_name_set *found;
@@ -58,7 +58,7 @@ bool tsm_delete_plan_asks(const struct tsm_statement *st)
     if (st->kind != TSM_STATEMENT_DELETE && st->kind != TSM_STATEMENT_DROP_SERIES)
         return false;
     tsm_expr_walk(st->u.show.condition, find_question, &asks);
-    return asks || tsm_delete_may_slip(st->u.show.condition);
+    return asks || tsm_delete_may_have_typo(st->u.show.condition);
 }
 
 /* Whether test() is true for some operand of AND and OR. */
@@ -341,13 +341,13 @@ static int plan(struct planner *k, const struct tsm_statement *st, struct tsm_er
     k->marked |= tsm_expr_has_date_part(computed);
     const struct tsm_expr *reduced = tsm_reduce(&p->arena, computed, NULL);
     bool wide = has_term(k, reduced, is_wide), no_tag = has_term(k, reduced, note_no_tag);
-    bool suspect = wide || tsm_delete_may_slip(computed);
+    bool suspect = wide || tsm_delete_may_have_typo(computed);
     bool asks = suspect || (deletes && (k->marked || k->names.n));
     int rc = asks ? look_up(k, &k->fields, NULL, &cause) : TSM_OK;
     if (rc == TSM_OK && (suspect || k->fields.n))
         rc = look_up(k, &k->tags, NULL, &cause);
     if (rc == TSM_OK && suspect)
-        rc = tsm_delete_check_slips(computed, &(struct tsm_slip_schema){&k->keys, has_tag_value, k},
+        rc = tsm_delete_check_typos(computed, &(struct tsm_typo_schema){&k->keys, has_tag_value, k},
                                     &cause);
     /* A damaged shard of another year must not stop `host = 'a'`. Where host is a field, that is
      * refused when it is carried out. */

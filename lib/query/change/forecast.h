@@ -5,7 +5,7 @@
 
 #include "base/buf.h"
 #include "influxql/ast.h"
-#include "query/context/row_reader.h"
+#include "query/context/row_sink.h"
 
 /* The columns of SHOW SHARDS. */
 enum { TSM_SHARDS_ID, TSM_SHARDS_DB, TSM_SHARDS_RP, TSM_SHARDS_START = 4, TSM_SHARDS_END };

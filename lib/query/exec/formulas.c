@@ -8,7 +8,7 @@
 #include "base/banned.h"
 
 struct column {
-    const struct tsm_program *program;
+    const struct tsm_expr_program *program;
     struct tsm_program_space *space;
     bool *wanted; /* per field of the plan */
     uint64_t *converted;
@@ -20,7 +20,7 @@ struct tsm_calculator {
     struct tsm_arena arena;
     struct column *columns;  /* per formula */
     struct tsm_cells *cells; /* the same */
-    const struct tsm_program *condition;
+    const struct tsm_expr_program *condition;
     struct tsm_program_space *space;
     uint8_t *mask;
     int64_t *t; /* of the rows that are kept */

@@ -189,7 +189,7 @@ static int pass_rows(struct result *k, struct tsm_arena *a, const struct tsm_bat
 static int take(struct tsm_select_output *o, const struct tsm_batch *b, struct tsm_err *err)
 {
     struct result *k = (struct result *)o;
-    const struct tsm_program *having = k->r->shape->result.having;
+    const struct tsm_expr_program *having = k->r->shape->result.having;
     struct tsm_arena a = {0};
     size_t count = b->n;
     if (o->mixed)

@@ -70,7 +70,7 @@ struct tsm_run {
     struct tsm_formulas *formulas;
 
     struct tsm_select_output *out;
-    const struct tsm_program **filters; /* of the plan */
+    const struct tsm_expr_program **filters; /* of the plan */
     unsigned jobs;
     size_t memory; /* memory in bytes, without that of the plan */
     struct tsm_arena arena;

@@ -30,11 +30,11 @@ enum step {
     STEP_FIXED
 };
 
-struct tsm_program {
+struct tsm_expr_program {
     enum step step;
     enum tsm_type type;
     enum tsm_token op;
-    struct tsm_program *lhs, *rhs;
+    struct tsm_expr_program *lhs, *rhs;
     size_t number; /* of the buffer; for STEP_INPUT, of the input */
     size_t nodes;  /* in the root: how many nodes there are */
     int stopped;   /* in the root: why it is incomplete, and cannot run */
@@ -110,9 +110,9 @@ struct builder {
     int stopped; /* why the query has to end */
 };
 
-static struct tsm_program *node(struct builder *b, enum step step, enum tsm_type type)
+static struct tsm_expr_program *node(struct builder *b, enum step step, enum tsm_type type)
 {
-    struct tsm_program *p = tsm_arena_calloc(b->a, sizeof *p);
+    struct tsm_expr_program *p = tsm_arena_calloc(b->a, sizeof *p);
     p->step = step;
     p->type = type;
     p->number = b->nodes++;
@@ -121,18 +121,19 @@ static struct tsm_program *node(struct builder *b, enum step step, enum tsm_type
 }
 
 /* A constant: the same value in every row. For TSM_NONE there is no value. */
-static struct tsm_program *fixed(struct builder *b, enum tsm_type type, bool value)
+static struct tsm_expr_program *fixed(struct builder *b, enum tsm_type type, bool value)
 {
-    struct tsm_program *p = node(b, STEP_FIXED, type);
+    struct tsm_expr_program *p = node(b, STEP_FIXED, type);
     p->value.b = value;
     return p;
 }
 
-static struct tsm_program *cast(struct builder *b, struct tsm_program *p, enum tsm_type type)
+static struct tsm_expr_program *cast(struct builder *b, struct tsm_expr_program *p,
+                                     enum tsm_type type)
 {
     if (p->type == type)
         return p;
-    struct tsm_program *c = node(b, STEP_CAST, type);
+    struct tsm_expr_program *c = node(b, STEP_CAST, type);
     c->lhs = p;
     return c;
 }
@@ -143,14 +144,14 @@ static bool compares(enum tsm_token op)
            op == TSM_TOK_GT || op == TSM_TOK_GTE;
 }
 
-static struct tsm_program *mismatch(struct builder *b, enum tsm_token op)
+static struct tsm_expr_program *mismatch(struct builder *b, enum tsm_token op)
 {
     return compares(op) ? fixed(b, TSM_BOOLEAN, false) : fixed(b, TSM_NONE, false);
 }
 
 /* For a comparison of integers with a float constant: makes that the integer which gives the same
  * results, so that nothing is converted. Large integers are rounded on their way to a float. */
-static void round_constant(enum tsm_token op, struct tsm_program *constant)
+static void round_constant(enum tsm_token op, struct tsm_expr_program *constant)
 {
     double x = constant->value.f,
            whole = op == TSM_TOK_GT || op == TSM_TOK_LTE ? floor(x) : ceil(x);
@@ -160,8 +161,8 @@ static void round_constant(enum tsm_token op, struct tsm_program *constant)
     constant->value.i = (int64_t)whole;
 }
 
-static struct tsm_program *numbers(struct builder *b, enum tsm_token op, struct tsm_program *l,
-                                   struct tsm_program *r)
+static struct tsm_expr_program *numbers(struct builder *b, enum tsm_token op,
+                                        struct tsm_expr_program *l, struct tsm_expr_program *r)
 {
     if (compares(op) && l->type == TSM_INTEGER && r->type == TSM_FLOAT && r->step == STEP_CONSTANT)
         round_constant(op, r);
@@ -178,9 +179,9 @@ static struct tsm_program *numbers(struct builder *b, enum tsm_token op, struct 
         op != TSM_TOK_DIV && op != TSM_TOK_MOD)
         return mismatch(b, op);
     bool left = l->type == TSM_INTEGER, right = r->type == TSM_INTEGER;
-    struct tsm_program *x = cast(b, l, type), *y = cast(b, r, type);
-    struct tsm_program *p = node(b, compare ? STEP_COMPARE : STEP_ARITHMETIC,
-                                 compare ? TSM_BOOLEAN : type);
+    struct tsm_expr_program *x = cast(b, l, type), *y = cast(b, r, type);
+    struct tsm_expr_program *p = node(b, compare ? STEP_COMPARE : STEP_ARITHMETIC,
+                                      compare ? TSM_BOOLEAN : type);
     p->op = op;
     p->lhs = x;
     p->rhs = y;
@@ -189,15 +190,15 @@ static struct tsm_program *numbers(struct builder *b, enum tsm_token op, struct 
     return p;
 }
 
-static struct tsm_program *build(struct builder *b, const struct tsm_expr *e);
+static struct tsm_expr_program *build(struct builder *b, const struct tsm_expr *e);
 
-static struct tsm_program *build_binary(struct builder *b, const struct tsm_expr *e)
+static struct tsm_expr_program *build_binary(struct builder *b, const struct tsm_expr *e)
 {
     enum tsm_token op = e->u.binary.op;
-    struct tsm_program *l = build(b, e->u.binary.lhs), *r = build(b, e->u.binary.rhs);
+    struct tsm_expr_program *l = build(b, e->u.binary.lhs), *r = build(b, e->u.binary.rhs);
     /* Beside a boolean, something without a value counts as false. */
     if (l->type == TSM_NONE && r->type == TSM_BOOLEAN) {
-        struct tsm_program *nothing = l;
+        struct tsm_expr_program *nothing = l;
         l = b->rules == TSM_RULES_SELECT ? r : fixed(b, TSM_BOOLEAN, false);
         r = b->rules == TSM_RULES_SELECT ? nothing : r;
     } else if (l->type == TSM_BOOLEAN && r->type == TSM_NONE && b->rules != TSM_RULES_SELECT) {
@@ -206,7 +207,7 @@ static struct tsm_program *build_binary(struct builder *b, const struct tsm_expr
     if (tsm_type_is_number(l->type) && tsm_type_is_number(r->type))
         return numbers(b, op, l, r);
 
-    struct tsm_program *p = node(b, STEP_LOGIC, TSM_BOOLEAN);
+    struct tsm_expr_program *p = node(b, STEP_LOGIC, TSM_BOOLEAN);
     p->op = op;
     p->lhs = l;
     p->rhs = r;
@@ -243,21 +244,22 @@ static struct tsm_program *build_binary(struct builder *b, const struct tsm_expr
     return mismatch(b, op);
 }
 
-static struct tsm_program *build_round(struct builder *b, struct tsm_program *x, int digits)
+static struct tsm_expr_program *build_round(struct builder *b, struct tsm_expr_program *x,
+                                            int digits)
 {
     if (!tsm_type_is_number(x->type))
         return fixed(b, TSM_NONE, false);
-    struct tsm_program *p = node(b, STEP_ROUND, x->type);
+    struct tsm_expr_program *p = node(b, STEP_ROUND, x->type);
     p->lhs = x;
     p->digits = digits;
     return p;
 }
 
 /* An argument that is not a number gives no value. */
-static struct tsm_program *build_math(struct builder *b, enum tsm_function fn,
-                                      const struct tsm_expr *e)
+static struct tsm_expr_program *build_math(struct builder *b, enum tsm_function fn,
+                                           const struct tsm_expr *e)
 {
-    struct tsm_program *args[2] = {NULL, NULL};
+    struct tsm_expr_program *args[2] = {NULL, NULL};
     size_t n = tsm_math_args(fn);
     int digits;
     if (tsm_round_digits(e, &digits))
@@ -272,22 +274,22 @@ static struct tsm_program *build_math(struct builder *b, enum tsm_function fn,
     if (tsm_math_keeps_type(fn) && args[0]->type != TSM_FLOAT) {
         if (fn != TSM_FN_ABS || args[0]->type == TSM_UNSIGNED)
             return args[0];
-        struct tsm_program *p = node(b, STEP_ABS, TSM_INTEGER);
+        struct tsm_expr_program *p = node(b, STEP_ABS, TSM_INTEGER);
         p->lhs = args[0];
         return p;
     }
-    struct tsm_program *x = cast(b, args[0], TSM_FLOAT);
-    struct tsm_program *y = args[1] ? cast(b, args[1], TSM_FLOAT) : NULL;
-    struct tsm_program *p = node(b, STEP_MATH, TSM_FLOAT);
+    struct tsm_expr_program *x = cast(b, args[0], TSM_FLOAT);
+    struct tsm_expr_program *y = args[1] ? cast(b, args[1], TSM_FLOAT) : NULL;
+    struct tsm_expr_program *p = node(b, STEP_MATH, TSM_FLOAT);
     p->math = fn;
     p->lhs = x;
     p->rhs = y;
     return p;
 }
 
-static struct tsm_program *build(struct builder *b, const struct tsm_expr *e)
+static struct tsm_expr_program *build(struct builder *b, const struct tsm_expr *e)
 {
-    struct tsm_program *p;
+    struct tsm_expr_program *p;
     enum tsm_type type;
     size_t input;
     b->stopped = b->stopped ? b->stopped : tsm_account_step(NULL);
@@ -343,17 +345,17 @@ static struct tsm_program *build(struct builder *b, const struct tsm_expr *e)
     }
 }
 
-struct tsm_program *tsm_program_new(struct tsm_arena *a, const struct tsm_expr *e,
-                                    enum tsm_rules rules, tsm_input_of *input_of, void *ctx)
+struct tsm_expr_program *tsm_program_new(struct tsm_arena *a, const struct tsm_expr *e,
+                                         enum tsm_rules rules, tsm_input_of *input_of, void *ctx)
 {
     struct builder b = {a, rules, input_of, ctx, 0, TSM_OK};
-    struct tsm_program *p = build(&b, e);
+    struct tsm_expr_program *p = build(&b, e);
     p->stopped = b.stopped;
     p->nodes = b.nodes;
     return p;
 }
 
-enum tsm_type tsm_program_type(const struct tsm_program *p)
+enum tsm_type tsm_program_type(const struct tsm_expr_program *p)
 {
     return p->type;
 }
@@ -368,7 +370,7 @@ struct run {
     struct tsm_err *err;
 };
 
-static void *room(struct run *r, const struct tsm_program *p, size_t n)
+static void *room(struct run *r, const struct tsm_expr_program *p, size_t n)
 {
     struct buffer *b = &r->s->buffers[p->number];
     size_t want = n * tsm_value_size(p->type) + 1;
@@ -380,7 +382,7 @@ static void *room(struct run *r, const struct tsm_program *p, size_t n)
     return b->data;
 }
 
-static uint8_t *null_room(struct run *r, const struct tsm_program *p, size_t n)
+static uint8_t *null_room(struct run *r, const struct tsm_expr_program *p, size_t n)
 {
     struct buffer *b = &r->s->buffers[p->number];
     if (n + 1 > b->capnulls) {
@@ -392,7 +394,7 @@ static uint8_t *null_room(struct run *r, const struct tsm_program *p, size_t n)
 }
 
 /* Marks rows in which either side is missing. NULL: nothing is missing. */
-static const uint8_t *join_nulls(struct run *r, const struct tsm_program *p,
+static const uint8_t *join_nulls(struct run *r, const struct tsm_expr_program *p,
                                  const struct tsm_cells *x, const struct tsm_cells *y, size_t n)
 {
     if (!x->nulls && !y->nulls)
@@ -469,8 +471,8 @@ static unsigned outcomes_of(enum tsm_token op)
            (op == TSM_TOK_GT || op == TSM_TOK_GTE || op == TSM_TOK_NEQ ? TSM_ABOVE : 0);
 }
 
-static void compare_numbers(const struct tsm_program *p, struct tsm_cells x, struct tsm_cells y,
-                            size_t n, uint8_t *out)
+static void compare_numbers(const struct tsm_expr_program *p, struct tsm_cells x,
+                            struct tsm_cells y, size_t n, uint8_t *out)
 {
     if (y.constant && !x.constant && tsm_vector_pays(n)) {
         tsm_vector_compare(p->lhs->type, x.v.p, n, outcomes_of(p->op), y.v.p, out);
@@ -491,7 +493,7 @@ static void compare_numbers(const struct tsm_program *p, struct tsm_cells x, str
             out[i] = value;
 }
 
-static int compare_strings(struct run *r, const struct tsm_program *p, struct tsm_cells x,
+static int compare_strings(struct run *r, const struct tsm_expr_program *p, struct tsm_cells x,
                            struct tsm_cells y, uint8_t *out)
 {
     size_t n = r->n, xs = !x.constant, ys = !y.constant;
@@ -513,8 +515,8 @@ static int compare_strings(struct run *r, const struct tsm_program *p, struct ts
     return TSM_OK;
 }
 
-static void logic(const struct tsm_program *p, struct tsm_cells x, struct tsm_cells y, size_t n,
-                  uint8_t *out)
+static void logic(const struct tsm_expr_program *p, struct tsm_cells x, struct tsm_cells y,
+                  size_t n, uint8_t *out)
 {
     switch (p->op) {
     case TSM_TOK_AND:
@@ -536,7 +538,7 @@ static void logic(const struct tsm_program *p, struct tsm_cells x, struct tsm_ce
 
 /* Logic where values may be missing. Not for the fields of a measurement: there, if only one side
  * is missing, it counts as false. */
-static void logic_with_missing(const struct tsm_program *p, const struct tsm_cells *x,
+static void logic_with_missing(const struct tsm_expr_program *p, const struct tsm_cells *x,
                                const struct tsm_cells *y, size_t n, uint8_t *out, uint8_t *nulls)
 {
     size_t xs = !x->constant, ys = !y->constant;
@@ -588,7 +590,7 @@ static void logic_with_missing(const struct tsm_program *p, const struct tsm_cel
         break;                    \
     }
 
-static void arithmetic(const struct tsm_program *p, struct tsm_cells x, struct tsm_cells y,
+static void arithmetic(const struct tsm_expr_program *p, struct tsm_cells x, struct tsm_cells y,
                        size_t n, void *data)
 {
     bool bits = p->op == TSM_TOK_BITWISE_AND || p->op == TSM_TOK_BITWISE_OR ||
@@ -612,7 +614,7 @@ static void arithmetic(const struct tsm_program *p, struct tsm_cells x, struct t
 }
 
 /* Converts integers to floats, or signed to unsigned (the bits stay the same). */
-static void convert(const struct tsm_program *p, struct tsm_cells x, size_t n, void *data)
+static void convert(const struct tsm_expr_program *p, struct tsm_cells x, size_t n, void *data)
 {
     if (p->type == TSM_UNSIGNED) {
         memcpy(data, x.v.p, n * 8);
@@ -633,7 +635,8 @@ static void absolute(const int64_t *x, size_t n, int64_t *out)
         out[i] = x[i] < 0 ? F_ISUB(0, x[i]) : x[i];
 }
 
-static void round_to_digits(const struct tsm_program *p, struct tsm_cells x, size_t n, void *data)
+static void round_to_digits(const struct tsm_expr_program *p, struct tsm_cells x, size_t n,
+                            void *data)
 {
     for (size_t i = 0; i < n; i++) {
         if (p->type == TSM_FLOAT)
@@ -645,7 +648,7 @@ static void round_to_digits(const struct tsm_program *p, struct tsm_cells x, siz
     }
 }
 
-static const int64_t *date_parts(struct run *r, const struct tsm_program *p)
+static const int64_t *date_parts(struct run *r, const struct tsm_expr_program *p)
 {
     int64_t *out = room(r, p, r->n);
     tsm_date_parts(p->zone, p->part, r->times, r->n, out);
@@ -654,7 +657,7 @@ static const int64_t *date_parts(struct run *r, const struct tsm_program *p)
 
 static const uint8_t one_null = 1;
 
-static int run(struct run *r, const struct tsm_program *p, struct tsm_cells *out)
+static int run(struct run *r, const struct tsm_expr_program *p, struct tsm_cells *out)
 {
     *out = (struct tsm_cells){.type = p->type};
     switch (p->step) {
@@ -730,9 +733,9 @@ static int run(struct run *r, const struct tsm_program *p, struct tsm_cells *out
     return code;
 }
 
-int tsm_program_run(const struct tsm_program *p, struct tsm_program_space *s, const int64_t *times,
-                    const struct tsm_cells *inputs, size_t n, struct tsm_cells *out,
-                    struct tsm_err *err)
+int tsm_program_run(const struct tsm_expr_program *p, struct tsm_program_space *s,
+                    const int64_t *times, const struct tsm_cells *inputs, size_t n,
+                    struct tsm_cells *out, struct tsm_err *err)
 {
     if (p->stopped) {
         int code = tsm_account_check(err);
@@ -760,7 +763,7 @@ static size_t count_set(const uint8_t *mask, size_t n)
     return total;
 }
 
-int tsm_program_filter(const struct tsm_program *p, struct tsm_program_space *s,
+int tsm_program_filter(const struct tsm_expr_program *p, struct tsm_program_space *s,
                        const int64_t *times, const struct tsm_cells *inputs, size_t n,
                        uint8_t *mask, size_t *count, struct tsm_err *err)
 {

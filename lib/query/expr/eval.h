@@ -16,7 +16,7 @@
 /* the type of a variable's values; tags are strings */
 enum tsm_type tsm_type_of(enum tsm_data_type t);
 
-struct tsm_program; /* does not change, so threads may share it */
+struct tsm_expr_program; /* does not change, so threads may share it */
 
 /* Returns the number of the input column for a variable, and its type. */
 typedef size_t tsm_input_of(void *ctx, const struct tsm_expr *e, enum tsm_type *type);
@@ -33,9 +33,9 @@ enum tsm_rules {
 /* Compiles e. Its variables are inputs. So are its calls, except for mathematical functions
  * (math_call.h). A date_part() is computed from the rows' times, unless it is an input. If the
  * thread's account ends the work meanwhile, each run of the program fails with that cause. */
-struct tsm_program *tsm_program_new(struct tsm_arena *a, const struct tsm_expr *e,
-                                    enum tsm_rules rules, tsm_input_of *input_of, void *ctx);
-enum tsm_type tsm_program_type(const struct tsm_program *p);
+struct tsm_expr_program *tsm_program_new(struct tsm_arena *a, const struct tsm_expr *e,
+                                         enum tsm_rules rules, tsm_input_of *input_of, void *ctx);
+enum tsm_type tsm_program_type(const struct tsm_expr_program *p);
 
 /* memory for the intermediate columns of a run; each thread needs its own */
 struct tsm_program_space;
@@ -43,12 +43,12 @@ struct tsm_program_space *tsm_program_space_new(void);
 void tsm_program_space_free(struct tsm_program_space *s); /* NULL is allowed */
 
 /* Computes n rows. The result is valid until the next run in the same space. */
-int tsm_program_run(const struct tsm_program *p, struct tsm_program_space *s, const int64_t *times,
-                    const struct tsm_cells *inputs, size_t n, struct tsm_cells *out,
-                    struct tsm_err *err);
+int tsm_program_run(const struct tsm_expr_program *p, struct tsm_program_space *s,
+                    const int64_t *times, const struct tsm_cells *inputs, size_t n,
+                    struct tsm_cells *out, struct tsm_err *err);
 
 /* Runs a condition. Sets mask[i] to 1 for each row that meets it. *count is how many do. */
-int tsm_program_filter(const struct tsm_program *p, struct tsm_program_space *s,
+int tsm_program_filter(const struct tsm_expr_program *p, struct tsm_program_space *s,
                        const int64_t *times, const struct tsm_cells *inputs, size_t n,
                        uint8_t *mask, size_t *count, struct tsm_err *err);
 

@@ -188,7 +188,7 @@ static int examine(struct pass *w, size_t i, bool final, struct verdict *v)
 static int visit(struct pass *w, size_t i, bool final)
 {
     struct chooser *k = w->k;
-    const struct tsm_outlined *m = tsm_shard_index_at(k->index, i);
+    const struct tsm_series_digest *m = tsm_shard_index_at(k->index, i);
     bool alone = !k->slots[i].overlaps;
     struct verdict v = {0};
     if (alone && m && tsm_digest_set_has_series(&w->settled, m))

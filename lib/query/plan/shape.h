@@ -80,15 +80,15 @@ struct tsm_out_column {
     enum tsm_data_type data; /* the type that influxql gives it */
     bool extra;              /* the column is for a tag that top() or bottom() names */
     enum tsm_type type;
-    size_t input;                      /* SIZE_MAX: see program */
-    const struct tsm_program *program; /* arithmetic, or NULL */
-    struct tsm_expr *expr;             /* with types */
+    size_t input;                           /* SIZE_MAX: see program */
+    const struct tsm_expr_program *program; /* arithmetic, or NULL */
+    struct tsm_expr *expr;                  /* with types */
 };
 
 /* The programs of HAVING and ORDER BY. Their inputs are the columns, then these tags. */
 struct tsm_shape_result {
-    const struct tsm_program *having; /* or NULL */
-    const struct tsm_program **keys;
+    const struct tsm_expr_program *having; /* or NULL */
+    const struct tsm_expr_program **keys;
     size_t first_key; /* the column that it names; 0: it is the time, a tag or computed */
     struct tsm_str *tags;
     size_t ntags;

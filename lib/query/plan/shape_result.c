@@ -169,7 +169,8 @@ static bool find_unordered(void *ctx, const struct tsm_expr *e)
     return true;
 }
 
-static int make_program(struct reading *r, const struct tsm_expr *e, const struct tsm_program **p)
+static int make_program(struct reading *r, const struct tsm_expr *e,
+                        const struct tsm_expr_program **p)
 {
     struct tsm_shaper *k = r->k;
     r->unknown = NULL;

@@ -13,10 +13,10 @@ enum {
 };
 
 struct tsm_shard_kind {
-    size_t shard;                      /* the last one; it descends from kind to kind */
-    const struct tsm_outline *outline; /* NULL: the kind is one shard, which must be asked */
-    struct tsm_outline *own;           /* the same, if no daemon keeps it */
-    const struct tsm_outlined *current;
+    size_t shard;                             /* the last one; it descends from kind to kind */
+    const struct tsm_series_digests *outline; /* NULL: the kind is one shard, which must be asked */
+    struct tsm_series_digests *own;           /* the same, if no daemon keeps it */
+    const struct tsm_series_digest *current;
     size_t hint;
     bool repeats; /* later shards are known to have all its series, of all measurements */
 };
@@ -35,9 +35,9 @@ static struct tsm_shard_kind outline_shard(const struct tsm_shard_index *x, size
     if (x->n < LEAST_SHARDS || s->share.db != x->shards[0]->share.db)
         return k;
     if (s->table)
-        k.outline = tsm_outline_kept(s, budget);
+        k.outline = tsm_series_digests_kept(s, budget);
     else if (x->covered >= MANY_MEASUREMENTS && has_room())
-        k.outline = k.own = tsm_outline_new(s, budget);
+        k.outline = k.own = tsm_series_digests_new(s, budget);
     return k;
 }
 
@@ -88,10 +88,10 @@ void tsm_shard_index_release(struct tsm_shard_index *x)
 void tsm_shard_index_turn(struct tsm_shard_index *x, struct tsm_str name)
 {
     for (struct tsm_shard_kind *k = x->kinds; k < x->kinds + x->nkinds; k++)
-        k->current = k->outline ? tsm_outline_find(k->outline, name, &k->hint) : NULL;
+        k->current = k->outline ? tsm_series_digests_find(k->outline, name, &k->hint) : NULL;
 }
 
-const struct tsm_outlined *tsm_shard_index_at(const struct tsm_shard_index *x, size_t i)
+const struct tsm_series_digest *tsm_shard_index_at(const struct tsm_shard_index *x, size_t i)
 {
     return x->kinds[x->kind_of[i]].current;
 }
@@ -104,9 +104,8 @@ void tsm_shard_index_cover(struct tsm_shard_index *x, struct tsm_str name)
     x->cover = x->shards + 2 * x->n; /* the second half of the array, filled from its end */
     x->ncover = 0;
     for (struct tsm_shard_kind *k = x->kinds; k < x->kinds + x->nkinds; k++) {
-        const struct tsm_outlined *m = k->outline && !k->repeats
-                                           ? tsm_outline_find(k->outline, name, &k->hint)
-                                           : NULL;
+        const struct tsm_series_digest *m =
+            k->outline && !k->repeats ? tsm_series_digests_find(k->outline, name, &k->hint) : NULL;
         if (k->outline && (!m || tsm_digest_set_has_series(&seen, m)))
             continue;
         if (m)
@@ -138,13 +137,13 @@ static int add_if_seen(struct tsm_shard_index *x, struct tsm_str name, struct ts
 
 /* Adds the names of an outline, and returns whether it has only series that were seen. This reads
  * its memory in order, which is much faster than a visit for each measurement. */
-static bool add_names(const struct tsm_outline *o, struct tsm_digest_set *seen,
+static bool add_names(const struct tsm_series_digests *o, struct tsm_digest_set *seen,
                       struct tsm_name_set *names)
 {
     /* Series of one measurement, and of all. Others are compared when they are asked for. */
     enum { FEW = 1024, MOST = 16384 };
     bool repeats = true;
-    for (const struct tsm_outlined *m = o->measurements; m < o->measurements + o->n; m++) {
+    for (const struct tsm_series_digest *m = o->measurements; m < o->measurements + o->n; m++) {
         if (tsm_digest_set_has_series(seen, m))
             continue;
         repeats = false;

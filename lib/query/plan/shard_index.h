@@ -1,6 +1,6 @@
 /*
  * query/plan/shard_index.h: which of a statement's shards have which measurements and series. It
- * joins their outlines (store/read/outline.h). A shard without one may have anything, so it is
+ * joins their outlines (store/read/series_digests.h). A shard without one may have anything, so it is
  * always asked. For one thread.
  */
 #ifndef TSM_QUERY_SHARD_INDEX_H
@@ -8,7 +8,7 @@
 
 #include "base/names.h"
 #include "query/context/control.h"
-#include "store/read/outline.h"
+#include "store/read/series_digests.h"
 
 struct tsm_shard_index {
     struct tsm_shard **shards;
@@ -34,7 +34,7 @@ int tsm_shard_index_names(struct tsm_shard_index *x, struct tsm_query_control *c
 /* Turns to a measurement. Ascending names are fastest. */
 void tsm_shard_index_turn(struct tsm_shard_index *x, struct tsm_str name);
 /* What shard i has of it. NULL: nothing, or the shard has no outline. */
-const struct tsm_outlined *tsm_shard_index_at(const struct tsm_shard_index *x, size_t i);
+const struct tsm_series_digest *tsm_shard_index_at(const struct tsm_shard_index *x, size_t i);
 
 /* Sets x->cover to shards that together have all series, fields and types of a measurement. They
  * keep their order. A shard is only left out if later ones have all that it has. */

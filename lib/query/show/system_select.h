@@ -18,7 +18,7 @@ struct tsm_system_select {
     struct tsm_plan plan;
     bool visible;    /* time 0 is in the range; if not, the answer is empty */
     bool all_shards; /* set by the caller: a series must be listed in each shard that has it */
-    const struct tsm_program **filters;
+    const struct tsm_expr_program **filters;
     struct tsm_program_space *space;
     struct tsm_cursor cursor;
     struct tsm_cells *inputs;

@@ -59,12 +59,12 @@ static int refuse_evicted(const struct tsm_fs *fs, const char *path, struct tsm_
 int tsm_compaction_remove_files(const struct tsm_fs *fs, const char *dir, char *const *paths,
                                 size_t n, bool disjoint, struct tsm_err *err)
 {
-    struct tsm_edit edit = {.fs = fs,
-                            .reason = "compaction",
-                            .verb = TSM_EDIT_REMOVE,
-                            .paths = (const char *const *)paths,
-                            .n = n};
-    int rc = tsm_edit_announce(&edit, err);
+    struct tsm_inventory_edit edit = {.fs = fs,
+                                      .reason = "compaction",
+                                      .verb = TSM_INVENTORY_REMOVE,
+                                      .paths = (const char *const *)paths,
+                                      .n = n};
+    int rc = tsm_inventory_announce(&edit, err);
     for (size_t from = 0, to; from < n && rc == TSM_OK; from = to) {
         to = disjoint ? n : from + 1;
         for (size_t i = from; i < to && rc == TSM_OK; i++)
@@ -78,6 +78,6 @@ int tsm_compaction_remove_files(const struct tsm_fs *fs, const char *dir, char *
     }
     if (rc == TSM_OK)
         rc = tsm_fs_sync_dir(fs, dir, err);
-    rc = tsm_edit_record(&edit, rc, err);
+    rc = tsm_inventory_record(&edit, rc, err);
     return rc == TSM_OK ? tsm_evict_settle_locked(fs, dir, err) : rc;
 }

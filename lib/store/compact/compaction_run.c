@@ -183,21 +183,21 @@ static int install_outputs(struct job *j, struct tsm_err *err)
     const char **paths = tsm_calloc(outputs->n + 1, sizeof *paths);
     for (size_t i = 0; i < outputs->n; i++)
         paths[i] = outputs->files[i].path;
-    struct tsm_edit edit = {.fs = run->fs,
-                            .reason = "compaction",
-                            .verb = TSM_EDIT_WRITE,
-                            .paths = paths,
-                            .n = outputs->n};
+    struct tsm_inventory_edit edit = {.fs = run->fs,
+                                      .reason = "compaction",
+                                      .verb = TSM_INVENTORY_WRITE,
+                                      .paths = paths,
+                                      .n = outputs->n};
     int rc = tsm_compaction_lock_deletes(run, &lock, err);
     if (rc == TSM_OK)
         rc = tsm_compaction_check_inventory(run, err);
     if (rc == TSM_OK)
-        rc = tsm_edit_announce(&edit, err);
+        rc = tsm_inventory_announce(&edit, err);
     if (rc == TSM_OK)
         rc = tsm_shard_check(j->inputs, tsm_compaction_carry_deletes(j->inputs, outputs, err), err);
     if (rc == TSM_OK)
         rc = tsm_outputs_install(outputs, err);
-    rc = tsm_edit_record(&edit, rc, err);
+    rc = tsm_inventory_record(&edit, rc, err);
     tsm_free(paths);
     if (rc == TSM_OK)
         rc = tsm_compaction_remove_files(run->fs, run->dir, j->paths, j->c->ninputs,

@@ -14,7 +14,7 @@
 #include "store/disk/home.h"
 #include "store/inventory/inventory.h"
 #include "store/disk/neighbour.h"
-#include "sys/litter.h"
+#include "sys/ignored_files.h"
 #include "sys/naming.h"
 #include "base/banned.h"
 

@@ -82,13 +82,13 @@ int tsm_evict_write_tail(const struct tsm_fs *fs, const char *path, const struct
     if (rc == TSM_OK)
         rc = check_tail(fs, file.path, err);
     const char *paths[] = {to};
-    struct tsm_edit edit = {
-        .fs = fs, .reason = "eviction", .verb = TSM_EDIT_WRITE, .paths = paths, .n = 1};
+    struct tsm_inventory_edit edit = {
+        .fs = fs, .reason = "eviction", .verb = TSM_INVENTORY_WRITE, .paths = paths, .n = 1};
     if (rc == TSM_OK)
-        rc = tsm_edit_announce(&edit, err);
+        rc = tsm_inventory_announce(&edit, err);
     if (rc == TSM_OK)
         rc = tsm_file_install(&file, to, err);
-    rc = tsm_edit_record(&edit, rc, err);
+    rc = tsm_inventory_record(&edit, rc, err);
     tsm_file_abandon(&file);
     tsm_buf_release(&temporary);
     tsm_buf_release(&head);

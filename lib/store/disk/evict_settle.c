@@ -270,7 +270,8 @@ static int drop_deletes_of_tail(struct tsm_evict_shard *s, const struct tsm_evic
 }
 
 /* Deletes in one file only ever grow, so the noted ones can always be added. */
-static int unite_deletes(struct tsm_edit *edit, const struct tsm_buf *noted, struct tsm_err *err)
+static int unite_deletes(struct tsm_inventory_edit *edit, const struct tsm_buf *noted,
+                         struct tsm_err *err)
 {
     const struct tsm_fs *fs = edit->fs;
     const char *path = edit->paths[0];
@@ -286,7 +287,7 @@ static int unite_deletes(struct tsm_edit *edit, const struct tsm_buf *noted, str
         any = at == to || all.items[at].tmin > t->tmin;
     }
     if (rc == TSM_OK && any)
-        rc = tsm_edit_announce(edit, err);
+        rc = tsm_inventory_announce(edit, err);
     if (rc == TSM_OK && any) {
         for (size_t i = 0; i < old.n; i++)
             tsm_tombstones_add(&all, old.items[i].key, old.items[i].tmin, old.items[i].tmax);
@@ -308,12 +309,12 @@ static int restore_deletes(struct tsm_evict_shard *s, const struct tsm_evict_nam
     if (rc == TSM_OK && noted.len && f->tombstones)
         rc = tsm_tombstones_bytes(s->fs, path, &now, err);
     if (rc == TSM_OK && noted.len && !begins_with(&now, &noted)) {
-        struct tsm_edit edit = {
-            .fs = s->fs, .reason = "restore", .verb = TSM_EDIT_WRITE, .paths = &path, .n = 1};
-        rc = f->tombstones ? unite_deletes(&edit, &noted, err) : tsm_edit_announce(&edit, err);
+        struct tsm_inventory_edit edit = {
+            .fs = s->fs, .reason = "restore", .verb = TSM_INVENTORY_WRITE, .paths = &path, .n = 1};
+        rc = f->tombstones ? unite_deletes(&edit, &noted, err) : tsm_inventory_announce(&edit, err);
         if (rc == TSM_OK && !f->tombstones)
             rc = tsm_fs_write_file(s->fs, path, tsm_buf_view(&noted), err);
-        rc = tsm_edit_record(&edit, rc, err);
+        rc = tsm_inventory_record(&edit, rc, err);
     }
     tsm_buf_release(&now);
     tsm_buf_release(&noted);

@@ -4,7 +4,7 @@
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
 #include "store/inventory/inventory.h"
-#include "sys/litter.h"
+#include "sys/ignored_files.h"
 #include "base/banned.h"
 
 char *tsm_path_shard_lock(const char *shard_dir)

@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "store/disk/data_dir.h"
-#include "sys/litter.h"
+#include "sys/ignored_files.h"
 #include "base/banned.h"
 
 struct sweep {

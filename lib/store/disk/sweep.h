@@ -1,5 +1,5 @@
 /*
- * store/disk/sweep.h: finishes removals that files in use have held up (sys/litter.h).
+ * store/disk/sweep.h: finishes removals that files in use have held up (sys/ignored_files.h).
  *
  * It removes nothing but litter and empty folders. So it needs no lock, and no list of what is left
  * to do.

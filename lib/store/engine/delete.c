@@ -67,7 +67,7 @@ struct steps {
     struct tsm_delete_step *items;
     size_t n, cap;
     struct tsm_inventory inventory; /* from before the delete */
-    struct tsm_edit edit;
+    struct tsm_inventory_edit edit;
     bool locked; /* the delete has the lock of the files */
 };
 
@@ -165,7 +165,7 @@ static int need_inventory(const struct tsm_delete *d, struct steps *s, struct ts
     if (!skipped || s->inventory.id)
         return TSM_OK;
     tsm_inventory_release(&s->inventory);
-    int rc = tsm_inventory_settle(d->fs, d->dir, d->holder, NULL, NULL, err);
+    int rc = tsm_inventory_recover(d->fs, d->dir, d->holder, NULL, NULL, err);
     return rc == TSM_OK ? tsm_inventory_check(d->fs, d->dir, &s->inventory, err) : rc;
 }
 

@@ -418,21 +418,21 @@ int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
 
 /* The TSM file goes first. Tombstones without their file do no harm, but a file without its
  * tombstones would bring deleted values back. */
-static int remove_both(struct tsm_edit *edit, const char *path, const char *beside,
+static int remove_both(struct tsm_inventory_edit *edit, const char *path, const char *beside,
                        struct tsm_err *err)
 {
     const struct tsm_fs *fs = edit->fs;
-    int rc = tsm_edit_file(edit, NULL, path, err);
+    int rc = tsm_inventory_edit_file(edit, NULL, path, err);
     if (rc != TSM_OK || !tsm_fs_exists(fs, beside))
         return rc;
     rc = tsm_fs_remove(fs, beside, err);
     return rc == TSM_OK ? tsm_fs_sync_parent(fs, beside, err) : rc;
 }
 
-static int install(struct tsm_edit *edit, struct tsm_delete_step *step, const char *beside,
-                   struct tsm_err *err)
+static int install(struct tsm_inventory_edit *edit, struct tsm_delete_step *step,
+                   const char *beside, struct tsm_err *err)
 {
-    int rc = tsm_edit_file(edit, step->tmp, beside, err);
+    int rc = tsm_inventory_edit_file(edit, step->tmp, beside, err);
     if (rc == TSM_OK) {
         tsm_free(step->tmp);
         step->tmp = NULL;
@@ -440,8 +440,8 @@ static int install(struct tsm_edit *edit, struct tsm_delete_step *step, const ch
     return rc;
 }
 
-int tsm_delete_commit(struct tsm_delete *d, struct tsm_edit *edit, struct tsm_delete_step *step,
-                      struct tsm_err *err)
+int tsm_delete_commit(struct tsm_delete *d, struct tsm_inventory_edit *edit,
+                      struct tsm_delete_step *step, struct tsm_err *err)
 {
     if (!step->remove && !step->tmp)
         return TSM_OK;

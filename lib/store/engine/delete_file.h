@@ -50,9 +50,9 @@ struct tsm_delete_files {
 int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
                        struct tsm_delete_files *all, struct tsm_delete_step *step,
                        struct tsm_err *err);
-/* Durable when it returns. edit: as for tsm_edit_file(). */
-int tsm_delete_commit(struct tsm_delete *d, struct tsm_edit *edit, struct tsm_delete_step *step,
-                      struct tsm_err *err);
+/* Durable when it returns. edit: as for tsm_inventory_edit_file(). */
+int tsm_delete_commit(struct tsm_delete *d, struct tsm_inventory_edit *edit,
+                      struct tsm_delete_step *step, struct tsm_err *err);
 /* Removes what was prepared but not committed. */
 void tsm_delete_step_release(const struct tsm_delete *d, struct tsm_delete_step *step);
 

@@ -73,12 +73,12 @@ static int remove_from_file(struct tsm_engine *e, const struct tsm_engine_shard 
     if (rc == TSM_OK && any) {
         tsm_tombstones_sort(&all);
         const char *paths[] = {beside};
-        struct tsm_edit edit = {
-            .fs = e->fs, .reason = "delete", .verb = TSM_EDIT_WRITE, .paths = paths, .n = 1};
-        rc = tsm_edit_announce(&edit, err);
+        struct tsm_inventory_edit edit = {
+            .fs = e->fs, .reason = "delete", .verb = TSM_INVENTORY_WRITE, .paths = paths, .n = 1};
+        rc = tsm_inventory_announce(&edit, err);
         if (rc == TSM_OK)
             rc = tsm_tombstones_write(e->fs, beside, &all, err);
-        rc = tsm_edit_record(&edit, rc, err);
+        rc = tsm_inventory_record(&edit, rc, err);
     }
     tsm_tombstones_release(&all);
     tsm_reader_close(r);

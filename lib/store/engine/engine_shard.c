@@ -173,7 +173,7 @@ static void adopt(struct tsm_engine *e, const struct tsm_engine_policy *p, uint6
 {
     struct tsm_err err;
     char *dir = tsm_path_shard(e->dir, p->db, p->rp, shard);
-    if (tsm_inventory_settle(e->fs, dir, e->holder, NULL, NULL, &err) != TSM_OK)
+    if (tsm_inventory_recover(e->fs, dir, e->holder, NULL, NULL, &err) != TSM_OK)
         tsm_engine_warn(e, err.msg);
     tsm_free(dir);
 }

@@ -26,7 +26,7 @@ enum {
 };
 
 struct runs {
-    struct tsm_run *runs;
+    struct tsm_flush_span *runs;
     size_t n, cap;
     struct tsm_turn *turn;
 };
@@ -107,7 +107,7 @@ static void add_slice(struct runs *r, const struct tsm_mem_series *series, struc
     for (uint32_t from = 0; from < sl.ncolumns; from += TASK_COLUMNS) {
         uint32_t n = sl.ncolumns - from < TASK_COLUMNS ? sl.ncolumns - from : TASK_COLUMNS;
         TSM_GROW(r->runs, r->n + 1, r->cap);
-        r->runs[r->n++] = (struct tsm_run){
+        r->runs[r->n++] = (struct tsm_flush_span){
             .series = series, .columns = sl.columns + from, .ncolumns = n, .shard = sl.shard};
     }
 }
@@ -124,7 +124,7 @@ static void add_series(void *ctx, const struct tsm_mem_series *series)
  * both are made from the same bytes of their keys. */
 static int compare_runs(const void *a, const void *b)
 {
-    const struct tsm_run *ra = a, *rb = b;
+    const struct tsm_flush_span *ra = a, *rb = b;
     if (ra->shard != rb->shard)
         return ra->shard < rb->shard ? -1 : 1;
     if (ra->prefix != rb->prefix)
@@ -148,7 +148,7 @@ static int compare_runs(const void *a, const void *b)
 
 static int compare_keys(const void *a, const void *b)
 {
-    const struct tsm_run *x = a, *y = b;
+    const struct tsm_flush_span *x = a, *y = b;
     if (x->shard != y->shard)
         return x->shard < y->shard ? -1 : 1;
     struct tsm_buf kx = {0}, ky = {0};
@@ -194,7 +194,7 @@ static void split_runs(struct runs *r)
 }
 
 /* How many bytes all series keys begin with alike: at least `known`. */
-static size_t common_beginning(const struct tsm_run *runs, size_t n, size_t known)
+static size_t common_beginning(const struct tsm_flush_span *runs, size_t n, size_t known)
 {
     struct tsm_str first = tsm_mem_series_key(runs[0].series);
     size_t common = first.n;
@@ -208,7 +208,7 @@ static size_t common_beginning(const struct tsm_run *runs, size_t n, size_t know
 }
 
 /* A run gets the eight bytes behind those that all keys begin with. */
-static void set_prefixes(struct tsm_run *runs, size_t n, size_t common)
+static void set_prefixes(struct tsm_flush_span *runs, size_t n, size_t common)
 {
     struct tsm_str separator = TSM_FIELD_SEPARATOR;
     for (size_t i = 0; i < n; i++) {
@@ -224,7 +224,7 @@ static void set_prefixes(struct tsm_run *runs, size_t n, size_t common)
 
 static int compare_prefixes(const void *a, const void *b)
 {
-    const struct tsm_run *x = a, *y = b;
+    const struct tsm_flush_span *x = a, *y = b;
     return x->shard != y->shard ? (x->shard > y->shard) - (x->shard < y->shard)
                                 : (x->prefix > y->prefix) - (x->prefix < y->prefix);
 }
@@ -232,7 +232,7 @@ static int compare_prefixes(const void *a, const void *b)
 /* Sorts by shard and key. A key is far from its run in memory, so it is read as seldom as possible:
  * runs are sorted by eight bytes of their keys, then those that have these in common by the next
  * ones. known: how many bytes all keys begin with alike, at least. */
-static void sort_runs(struct tsm_run *runs, size_t n, size_t known, int level)
+static void sort_runs(struct tsm_flush_span *runs, size_t n, size_t known, int level)
 {
     enum { FEW = 4, LEVELS = 8 };
     size_t common = n > FEW && level < LEVELS ? common_beginning(runs, n, known) : known;
@@ -315,7 +315,7 @@ static int work(void *ctx, size_t task, unsigned thread, void **slot, struct tsm
     size_t column = 0;
     *slot = out;
     for (size_t i = s->tasks[task]; i < s->tasks[task + 1]; i++) {
-        const struct tsm_run *run = &s->runs[i];
+        const struct tsm_flush_span *run = &s->runs[i];
         for (uint32_t k = 0; k < run->ncolumns; k++) {
             const struct tsm_column *c = &run->columns[k];
             int64_t frontier = s->frontiers ? s->frontiers[run->first + k] : INT64_MIN;
@@ -337,7 +337,7 @@ static int emit(void *ctx, size_t task, void *slot, struct tsm_err *err)
     size_t column = 0, b = 0;
     int rc = TSM_OK;
     for (size_t i = s->tasks[task]; i < s->tasks[task + 1] && rc == TSM_OK; i++) {
-        const struct tsm_run *run = &s->runs[i];
+        const struct tsm_flush_span *run = &s->runs[i];
         for (uint32_t k = 0; k < run->ncolumns && rc == TSM_OK; k++, column++) {
             tsm_run_key(&s->key, run->series, &run->columns[k]);
             for (; b < out->ends[column] && rc == TSM_OK; b++) {
@@ -419,7 +419,7 @@ static int write_shard(struct tsm_shard_flush *s, struct tsm_err *err)
     return rc;
 }
 
-static int flush_as(bool dense, struct tsm_flush *f, struct tsm_run *runs, size_t n,
+static int flush_as(bool dense, struct tsm_flush *f, struct tsm_flush_span *runs, size_t n,
                     struct tsm_err *err)
 {
     struct tsm_flush_shard *shard = f->shards[runs[0].shard];
@@ -452,7 +452,8 @@ static int flush_as(bool dense, struct tsm_flush *f, struct tsm_run *runs, size_
 }
 
 /* The guard may be lifted while a dense file is being written. TSM needs none. */
-static int flush_shard(struct tsm_flush *f, struct tsm_run *runs, size_t n, struct tsm_err *err)
+static int flush_shard(struct tsm_flush *f, struct tsm_flush_span *runs, size_t n,
+                       struct tsm_err *err)
 {
     bool dense = f->dense && (!f->guarded || tsm_guard_check(f->fs, f->guarded, NULL) == TSM_OK);
     int rc = flush_as(dense, f, runs, n, err);
@@ -460,7 +461,8 @@ static int flush_shard(struct tsm_flush *f, struct tsm_run *runs, size_t n, stru
 }
 
 /* The same, with the caller's begin() before it and end() after it. */
-static int flush_guarded(struct tsm_flush *f, struct tsm_run *runs, size_t n, struct tsm_err *err)
+static int flush_guarded(struct tsm_flush *f, struct tsm_flush_span *runs, size_t n,
+                         struct tsm_err *err)
 {
     uint32_t shard = runs[0].shard;
     int rc = f->begin ? f->begin(f->ctx, shard, err) : TSM_OK;
@@ -478,8 +480,8 @@ static int flush_guarded(struct tsm_flush *f, struct tsm_run *runs, size_t n, st
 }
 
 /* TSM_OK also when the shard stays for later. */
-static int flush_or_leave(struct tsm_flush *f, struct tsm_run *runs, size_t n, uint8_t *stays,
-                          struct tsm_err *err)
+static int flush_or_leave(struct tsm_flush *f, struct tsm_flush_span *runs, size_t n,
+                          uint8_t *stays, struct tsm_err *err)
 {
     struct tsm_err cause = {0};
     uint32_t shard = runs[0].shard;

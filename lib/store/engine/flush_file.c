@@ -79,7 +79,7 @@ int tsm_flush_file_rename(struct tsm_flush_file *f, struct tsm_err *err)
 {
     f->path = tsm_shard_files_path(f->files, f->name);
     f->edit.paths = (const char *const *)&f->path;
-    int rc = tsm_edit_announce(&f->edit, err);
+    int rc = tsm_inventory_announce(&f->edit, err);
     if (rc == TSM_OK && f->dense && f->guarded)
         rc = tsm_guard_check(f->fs, f->guarded, err);
     if (rc != TSM_OK)
@@ -93,7 +93,7 @@ int tsm_flush_file_record(struct tsm_flush_file *f, int rc, struct tsm_err *err)
 {
     tsm_writer_abandon(f->writer);
     f->writer = NULL;
-    rc = tsm_edit_record(&f->edit, rc, err);
+    rc = tsm_inventory_record(&f->edit, rc, err);
     tsm_free(f->path);
     f->path = NULL;
     if (rc != TSM_OK)
@@ -109,7 +109,8 @@ int tsm_flush_file_finish(struct tsm_flush_file *f, struct tsm_err *err)
 {
     if (!f->writer)
         return TSM_OK;
-    f->edit = (struct tsm_edit){.fs = f->fs, .reason = "flush", .verb = TSM_EDIT_FLUSH, .n = 1};
+    f->edit = (struct tsm_inventory_edit){
+        .fs = f->fs, .reason = "flush", .verb = TSM_INVENTORY_FLUSH, .n = 1};
     int rc = tsm_writer_finish(f->writer, &f->edit.source, err);
     f->size = tsm_writer_size(f->writer);
     if (rc != TSM_OK || !f->waiting)

@@ -27,7 +27,7 @@ struct tsm_flush_file {
     const struct tsm_fs *unsynced;
     struct tsm_flush_waiting *waiting;
     struct tsm_writer *writer;
-    struct tsm_edit edit; /* of the complete file, as the next two */
+    struct tsm_inventory_edit edit; /* of the complete file, as the next two */
     char *path;
     uint64_t size;
     struct tsm_file_name name;

@@ -34,7 +34,7 @@ static void fill_frontiers(struct tsm_shard_flush *s, int64_t value)
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
-static void note_unknown(struct tsm_shard_flush *s, const struct tsm_run *run, uint32_t k)
+static void note_unknown(struct tsm_shard_flush *s, const struct tsm_flush_span *run, uint32_t k)
 {
     size_t column = run->first + k;
     int64_t t = tsm_column_oldest(&run->columns[k]);
@@ -50,18 +50,18 @@ static void note_unknown(struct tsm_shard_flush *s, const struct tsm_run *run, u
 /* Calls visit for every column that is not empty, with its hash. The column's slot has been
  * prefetched. */
 static void each_column(struct tsm_shard_flush *s, bool unknown_only,
-                        bool (*visit)(struct tsm_shard_flush *s, const struct tsm_run *run,
+                        bool (*visit)(struct tsm_shard_flush *s, const struct tsm_flush_span *run,
                                       uint32_t k, uint64_t hash))
 {
     struct {
-        const struct tsm_run *run;
+        const struct tsm_flush_span *run;
         uint32_t k;
         uint64_t hash;
     } ahead[AHEAD];
     size_t n = 0;
     bool more = true;
     for (size_t i = 0; i < s->nruns && more; i++) {
-        const struct tsm_run *run = &s->runs[i];
+        const struct tsm_flush_span *run = &s->runs[i];
         for (uint32_t k = 0; k < run->ncolumns && more; k++) {
             if (!tsm_column_is_empty(&run->columns[k]) &&
                 (!unknown_only || is_unknown(s, run->first + k))) {
@@ -82,7 +82,8 @@ static void each_column(struct tsm_shard_flush *s, bool unknown_only,
 }
 
 /* Enters the values that are going to be written. If writing fails, the caller drops the table. */
-static bool look_up(struct tsm_shard_flush *s, const struct tsm_run *run, uint32_t k, uint64_t hash)
+static bool look_up(struct tsm_shard_flush *s, const struct tsm_flush_span *run, uint32_t k,
+                    uint64_t hash)
 {
     int64_t newest = run->columns[k].newest, *known = tsm_frontier_find(&s->shard->frontier, hash);
     if (!known) {
@@ -95,7 +96,7 @@ static bool look_up(struct tsm_shard_flush *s, const struct tsm_run *run, uint32
     return true;
 }
 
-static bool remember(struct tsm_shard_flush *s, const struct tsm_run *run, uint32_t k,
+static bool remember(struct tsm_shard_flush *s, const struct tsm_flush_span *run, uint32_t k,
                      uint64_t hash)
 {
     int64_t newest = run->columns[k].newest;
@@ -135,8 +136,8 @@ static void walk_file(struct tsm_shard_flush *s, const struct tsm_reader *r)
 {
     bool few = s->nunknown < r->nkeys / FEW_COLUMNS, begun = false;
     size_t key = 0;
-    for (const struct tsm_run *run = s->first_unknown; run <= s->last_unknown && key < r->nkeys;
-         run++) {
+    for (const struct tsm_flush_span *run = s->first_unknown;
+         run <= s->last_unknown && key < r->nkeys; run++) {
         for (uint32_t k = 0; k < run->ncolumns && key < r->nkeys; k++) {
             if (!is_unknown(s, run->first + k))
                 continue;
@@ -164,7 +165,7 @@ static bool may_matter(struct tsm_shard_flush *s, const struct tsm_covered_file 
 {
     if (file->tmax < s->oldest)
         return false;
-    const struct tsm_run *first = s->first_unknown, *last = s->last_unknown;
+    const struct tsm_flush_span *first = s->first_unknown, *last = s->last_unknown;
     tsm_run_key(&s->key, first->series, first->columns);
     if (tsm_str_cmp(tsm_buf_view(&s->key), tsm_str(file->last, file->nlast)) > 0)
         return false;

@@ -7,7 +7,7 @@
 #include "store/engine/flush_file.h"
 
 /* Columns of one series that are neighbours in the order of keys. */
-struct tsm_run {
+struct tsm_flush_span {
     const struct tsm_mem_series *series;
     /* the first bytes of the series key, as a number; without the beginning that all keys share */
     uint64_t prefix;
@@ -21,14 +21,14 @@ struct tsm_run {
 struct tsm_shard_flush {
     struct tsm_flush *f;
     struct tsm_flush_shard *shard;
-    struct tsm_run *runs; /* ascending by key */
+    struct tsm_flush_span *runs; /* ascending by key */
     size_t nruns;
     size_t ncolumns;
     int64_t *frontiers; /* by column; NULL: the files have none of these columns */
     /* Columns whose frontier is not in the shard's table: */
     uint64_t *unknown; /* a bit per column; NULL: all */
     size_t nunknown;
-    const struct tsm_run *first_unknown, *last_unknown;
+    const struct tsm_flush_span *first_unknown, *last_unknown;
     int64_t oldest; /* the oldest time in any of them */
 
     size_t *tasks; /* first run of each task, and the end */

@@ -348,7 +348,8 @@ static int repair_shard(struct tsm_repair *r, const char *dir, struct tsm_err *e
     return rc;
 }
 
-static int repair_source(struct tsm_repair *r, const struct tsm_source *s, struct tsm_err *err)
+static int repair_source(struct tsm_repair *r, const struct tsm_shard_source *s,
+                         struct tsm_err *err)
 {
     int rc = TSM_OK;
     if (s->nfiles && (r->find || r->accept_loss))

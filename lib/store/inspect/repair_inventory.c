@@ -317,7 +317,7 @@ int tsm_repair_listed_first(struct tsm_repair *r, const char *folder, bool *list
     else if (rc != TSM_OK)
         tsm_err_set(err, rc, "%s", cause.msg);
     else if (*listed && !r->dry_run)
-        rc = tsm_inventory_settle(r->fs, folder, r->holder, r->lost, r->ctx, err);
+        rc = tsm_inventory_recover(r->fs, folder, r->holder, r->lost, r->ctx, err);
     tsm_inventory_release(&v);
     return rc == TSM_OK && *listed && r->find ? restore_files(r, folder, err) : rc;
 }

@@ -17,15 +17,16 @@
 #include "base/banned.h"
 
 /* The edit for a file that is replaced, or set aside if nothing is left of it. */
-static struct tsm_edit edit_for(const struct tsm_repair *r, const struct tsm_repaired *what)
+static struct tsm_inventory_edit edit_for(const struct tsm_repair *r,
+                                          const struct tsm_repaired *what)
 {
-    return (struct tsm_edit){.fs = r->fs,
-                             .reason = "repair",
-                             .verb = what->state == TSM_REPAIR_NOTHING ? TSM_EDIT_REMOVE
-                                                                       : TSM_EDIT_WRITE,
-                             .paths = &what->path,
-                             .n = 1,
-                             .lossy = what->state != TSM_REPAIR_WHOLE};
+    return (struct tsm_inventory_edit){
+        .fs = r->fs,
+        .reason = "repair",
+        .verb = what->state == TSM_REPAIR_NOTHING ? TSM_INVENTORY_REMOVE : TSM_INVENTORY_WRITE,
+        .paths = &what->path,
+        .n = 1,
+        .lossy = what->state != TSM_REPAIR_WHOLE};
 }
 
 /* ---- TSM files ------------------------------------------------------------------------------- */
@@ -103,8 +104,8 @@ static int check_output(const struct tsm_repair *r, const struct tsm_salvage *s,
     return rc;
 }
 
-static int rewrite(const struct tsm_repair *r, struct tsm_edit *edit, const struct tsm_salvage *s,
-                   char **aside, struct tsm_err *err)
+static int rewrite(const struct tsm_repair *r, struct tsm_inventory_edit *edit,
+                   const struct tsm_salvage *s, char **aside, struct tsm_err *err)
 {
     struct tsm_writer *w;
     const char *path = edit->paths[0], *tmp;
@@ -119,7 +120,7 @@ static int rewrite(const struct tsm_repair *r, struct tsm_edit *edit, const stru
     if (rc == TSM_OK)
         rc = tsm_repair_keep(r, path, tsm_str((const char *)s->map.data, s->map.size), aside, err);
     if (rc == TSM_OK)
-        rc = tsm_edit_announce(edit, err);
+        rc = tsm_inventory_announce(edit, err);
     if (rc == TSM_OK)
         return tsm_writer_install(w, err);
     tsm_writer_abandon(w);
@@ -167,14 +168,14 @@ int tsm_repair_tsm(struct tsm_repair *r, const char *path, bool act, bool *damag
     if (s.nkeys && s.doubted)
         what.warning = "the index contradicts its seal: the name of a key may be wrong";
     char *aside = NULL;
-    struct tsm_edit edit = edit_for(r, &what);
+    struct tsm_inventory_edit edit = edit_for(r, &what);
     if (!r->dry_run && s.nkeys)
         rc = rewrite(r, &edit, &s, &aside, err);
-    else if (!r->dry_run && (rc = tsm_edit_announce(&edit, err)) == TSM_OK)
+    else if (!r->dry_run && (rc = tsm_inventory_announce(&edit, err)) == TSM_OK)
         rc = tsm_repair_move(r, path, &aside, err);
     if (rc == TSM_OK && !r->dry_run && !s.nkeys)
         rc = move_tombstones(r, path, err);
-    rc = tsm_edit_record(&edit, rc, err);
+    rc = tsm_inventory_record(&edit, rc, err);
     what.kept_as = aside;
     if (rc == TSM_OK)
         rc = tsm_repair_tell(r, &what, err);
@@ -327,17 +328,17 @@ int tsm_repair_tombstone(struct tsm_repair *r, const char *path, bool act, bool 
     for (size_t i = 0; i < t.kept.n; i++)
         what.keys += i == 0 || !tsm_str_eq(t.kept.items[i].key, t.kept.items[i - 1].key);
     char *aside = NULL;
-    struct tsm_edit edit = edit_for(r, &what);
+    struct tsm_inventory_edit edit = edit_for(r, &what);
     if (!r->dry_run && t.kept.n) {
         rc = tsm_repair_keep(r, path, tsm_buf_view(&bytes), &aside, err);
         if (rc == TSM_OK)
-            rc = tsm_edit_announce(&edit, err);
+            rc = tsm_inventory_announce(&edit, err);
         if (rc == TSM_OK)
             rc = tsm_tombstones_write(r->fs, path, &t.kept, err);
-    } else if (!r->dry_run && (rc = tsm_edit_announce(&edit, err)) == TSM_OK) {
+    } else if (!r->dry_run && (rc = tsm_inventory_announce(&edit, err)) == TSM_OK) {
         rc = tsm_repair_move(r, path, &aside, err);
     }
-    rc = tsm_edit_record(&edit, rc, err);
+    rc = tsm_inventory_record(&edit, rc, err);
     what.kept_as = aside;
     if (rc == TSM_OK)
         rc = tsm_repair_tell(r, &what, err);

@@ -10,8 +10,9 @@
 #include "format/tsm_file.h"
 #include "base/banned.h"
 
-static const char *const VERBS[] = {
-    [TSM_EDIT_FLUSH] = "flush", [TSM_EDIT_WRITE] = "write", [TSM_EDIT_REMOVE] = "remove"};
+static const char *const VERBS[] = {[TSM_INVENTORY_FLUSH] = "flush",
+                                    [TSM_INVENTORY_WRITE] = "write",
+                                    [TSM_INVENTORY_REMOVE] = "remove"};
 
 void tsm_inventory_release(struct tsm_inventory *v)
 {
@@ -138,7 +139,7 @@ static void end_pending(struct tsm_inventory *v, const char *name)
         v->pending[p - v->pending] = v->pending[--v->npending];
 }
 
-static void add_pending(struct tsm_inventory *v, const char *name, enum tsm_edit_verb verb)
+static void add_pending(struct tsm_inventory *v, const char *name, enum tsm_inventory_verb verb)
 {
     end_pending(v, name);
     TSM_GROW(v->pending, v->npending + 1, v->cappending);
@@ -213,7 +214,7 @@ static void apply_to_file(struct tsm_inventory *v, struct tsm_str verb, struct t
     f.digest = cut_number(&rest);
     const struct tsm_pending_file *p = tsm_inventory_pending(v, f.name);
     /* A flush holds no lock, so a compaction may have replaced its file before it is recorded. */
-    if (is(verb, "add") || (is(verb, "flushed") && p && p->verb == TSM_EDIT_FLUSH)) {
+    if (is(verb, "add") || (is(verb, "flushed") && p && p->verb == TSM_INVENTORY_FLUSH)) {
         list_file(v, &f);
     } else if (is(verb, "drop")) {
         unlist_file(v, f.name);
@@ -231,7 +232,7 @@ static void apply_to_file(struct tsm_inventory *v, struct tsm_str verb, struct t
         TSM_GROW(v->missed, v->nmissed + 1, v->capmissed);
         v->missed[v->nmissed++] = (struct tsm_missed_delete){f.name, statement};
     }
-    for (enum tsm_edit_verb i = TSM_EDIT_FLUSH; i <= TSM_EDIT_REMOVE; i++)
+    for (enum tsm_inventory_verb i = TSM_INVENTORY_FLUSH; i <= TSM_INVENTORY_REMOVE; i++)
         if (is(verb, VERBS[i]))
             add_pending(v, f.name, i);
 }
@@ -270,7 +271,8 @@ void tsm_inventory_put_file(struct tsm_buf *items, const char *verb,
     tsm_buf_printf(items, " %s:%s:%" PRIu64 ":%" PRIu64, verb, f->name, f->size, f->digest);
 }
 
-void tsm_inventory_put_pending(struct tsm_buf *items, enum tsm_edit_verb verb, const char *name)
+void tsm_inventory_put_pending(struct tsm_buf *items, enum tsm_inventory_verb verb,
+                               const char *name)
 {
     tsm_buf_printf(items, " %s:%s", VERBS[verb], name);
 }

@@ -39,12 +39,12 @@ struct tsm_listed_file {
     uint64_t version; /* of the inventory, before the line that has listed it */
 };
 
-enum tsm_edit_verb { TSM_EDIT_FLUSH, TSM_EDIT_WRITE, TSM_EDIT_REMOVE };
+enum tsm_inventory_verb { TSM_INVENTORY_FLUSH, TSM_INVENTORY_WRITE, TSM_INVENTORY_REMOVE };
 
 /* A file of an edit that is announced, and not recorded. */
 struct tsm_pending_file {
     const char *name;
-    enum tsm_edit_verb verb;
+    enum tsm_inventory_verb verb;
 };
 
 /* A delete that could not be applied to a damaged file. */
@@ -97,7 +97,7 @@ struct tsm_inventory {
     bool touched;    /* a member's file is newer than the journal, so all of it was read */
     size_t damaged;  /* listed files that are not intact */
     struct tsm_name_list unlisted; /* files that no edit has made, and that are not adopted */
-    struct tsm_buf adoption;       /* the edit that tsm_inventory_settle() would record */
+    struct tsm_buf adoption;       /* the edit that tsm_inventory_recover() would record */
     struct tsm_arena arena;
 };
 
@@ -149,10 +149,10 @@ int tsm_inventory_measure(const struct tsm_fs *fs, const char *path, struct tsm_
 
 /* ---- edits ---- */
 
-struct tsm_edit {
+struct tsm_inventory_edit {
     const struct tsm_fs *fs;
     const char *reason; /* one word */
-    enum tsm_edit_verb verb;
+    enum tsm_inventory_verb verb;
     /* In one shard. The tombstone file of a data file comes and goes with it, unnamed. */
     const char *const *paths;
     size_t n;
@@ -167,11 +167,12 @@ struct tsm_edit {
 /* Announce, change the files durably, and record, also after an error or without any change. rc is
  * the result so far, and is returned if it is an error: tsm_inventory_lock() then finds out how
  * far the edit has come. */
-int tsm_edit_announce(struct tsm_edit *e, struct tsm_err *err);
-int tsm_edit_record(struct tsm_edit *e, int rc, struct tsm_err *err);
+int tsm_inventory_announce(struct tsm_inventory_edit *e, struct tsm_err *err);
+int tsm_inventory_record(struct tsm_inventory_edit *e, int rc, struct tsm_err *err);
 /* A whole edit of one file: renames temporary to path, or removes path if that is NULL. e needs fs
  * and reason. It keeps the inventory for the next file of the shard, and the caller releases it. */
-int tsm_edit_file(struct tsm_edit *e, const char *temporary, const char *path, struct tsm_err *err);
+int tsm_inventory_edit_file(struct tsm_inventory_edit *e, const char *temporary, const char *path,
+                            struct tsm_err *err);
 
 /* Whole edits, which also change the folder durably. */
 int tsm_inventory_remove_file(const struct tsm_fs *fs, const char *reason, const char *path,
@@ -217,11 +218,11 @@ int tsm_inventory_lock(const struct tsm_fs *fs, const char *folder, const char *
                        struct tsm_lock *lock, struct tsm_err *err);
 /* The same without keeping the lock, which it takes only if something is due. It also begins the
  * inventory of a folder that has none. say (may be NULL) is told once of each vanished file. */
-int tsm_inventory_settle(const struct tsm_fs *fs, const char *folder, const char *holder,
-                         void (*say)(void *ctx, const char *message), void *ctx,
-                         struct tsm_err *err);
+int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const char *holder,
+                          void (*say)(void *ctx, const char *message), void *ctx,
+                          struct tsm_err *err);
 /* After a check: whether that has anything to do. */
-bool tsm_inventory_is_unsettled(struct tsm_inventory *v);
+bool tsm_inventory_needs_recovery(struct tsm_inventory *v);
 /* After a check: whether all digests are known, and no unrecorded edit has changed a file. */
 bool tsm_inventory_is_exact(struct tsm_inventory *v);
 /* Reads an adopted file of v, and records its digest. Takes the lock. */

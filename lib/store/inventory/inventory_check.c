@@ -37,7 +37,7 @@ static int64_t time_of(const struct tsm_fs *fs, const char *path)
 static bool is_being_removed(const struct tsm_inventory *v, const struct tsm_listed_file *f)
 {
     const struct tsm_pending_file *p = f ? tsm_inventory_pending(v, f->name) : NULL;
-    return p && p->verb == TSM_EDIT_REMOVE;
+    return p && p->verb == TSM_INVENTORY_REMOVE;
 }
 
 static bool may_be_gone(struct tsm_inventory *v, const struct tsm_listed_file *f)

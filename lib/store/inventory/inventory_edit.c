@@ -81,15 +81,15 @@ static void put_notes(const struct tsm_inventory *v, struct tsm_buf *items)
 /* ---- edits ----------------------------------------------------------------------------------- */
 
 /* The tombstone file that a new data file may bring along; NULL: this is none. */
-static const char *companion(struct tsm_edit *e, const char *name)
+static const char *companion(struct tsm_inventory_edit *e, const char *name)
 {
-    return e->verb != TSM_EDIT_WRITE || tsm_inventory_is_tombstone(name) ||
+    return e->verb != TSM_INVENTORY_WRITE || tsm_inventory_is_tombstone(name) ||
                    tsm_inventory_data_file(&e->inventory, name)
                ? NULL
                : tsm_inventory_sibling(&e->inventory, name, ".tombstone");
 }
 
-int tsm_edit_announce(struct tsm_edit *e, struct tsm_err *err)
+int tsm_inventory_announce(struct tsm_inventory_edit *e, struct tsm_err *err)
 {
     struct tsm_inventory *v = &e->inventory;
     struct tsm_buf items = {0};
@@ -110,7 +110,7 @@ int tsm_edit_announce(struct tsm_edit *e, struct tsm_err *err)
         tsm_buf_puts(&items, " lossy:1");
     /* A flushed file is adopted if a power cut takes its lines, but not on a member with peers,
      * which a daemon may become at any moment. */
-    bool durable = e->verb != TSM_EDIT_FLUSH ||
+    bool durable = e->verb != TSM_INVENTORY_FLUSH ||
                    tsm_fs_exists(e->fs, tsm_arena_printf(&v->arena, "%s/raft", v->dir));
     if (rc == TSM_OK)
         rc = tsm_inventory_append(v, e->reason, tsm_buf_view(&items), durable, err);
@@ -118,18 +118,18 @@ int tsm_edit_announce(struct tsm_edit *e, struct tsm_err *err)
     return rc;
 }
 
-static int record(struct tsm_edit *e, int rc, struct tsm_err *err)
+static int record(struct tsm_inventory_edit *e, int rc, struct tsm_err *err)
 {
     struct tsm_inventory *v = &e->inventory;
     struct tsm_buf items = {0};
     for (size_t i = 0; i < e->n && v->id && rc == TSM_OK; i++) {
         const char *name = e->content.name = name_of(e->paths[i]), *beside = companion(e, name);
-        if (e->verb == TSM_EDIT_REMOVE)
+        if (e->verb == TSM_INVENTORY_REMOVE)
             tsm_buf_printf(&items, " drop:%s", name);
         else if (tsm_inventory_is_tombstone(name) && !tsm_inventory_data_file(v, name))
             tsm_buf_printf(&items, " cancel:%s", name);
         else if (e->source)
-            tsm_inventory_put_file(&items, e->verb == TSM_EDIT_FLUSH ? "flushed" : "add",
+            tsm_inventory_put_file(&items, e->verb == TSM_INVENTORY_FLUSH ? "flushed" : "add",
                                    &e->content);
         else
             rc = put_found(v, &items, name, err);
@@ -142,7 +142,7 @@ static int record(struct tsm_edit *e, int rc, struct tsm_err *err)
     return rc;
 }
 
-int tsm_edit_record(struct tsm_edit *e, int rc, struct tsm_err *err)
+int tsm_inventory_record(struct tsm_inventory_edit *e, int rc, struct tsm_err *err)
 {
     rc = record(e, rc, err);
     tsm_inventory_release(&e->inventory);
@@ -157,13 +157,14 @@ static int rename_durably(const struct tsm_fs *fs, const char *from, const char 
                  : tsm_fs_sync_parent(fs, to, err);
 }
 
-int tsm_edit_file(struct tsm_edit *e, const char *temporary, const char *path, struct tsm_err *err)
+int tsm_inventory_edit_file(struct tsm_inventory_edit *e, const char *temporary, const char *path,
+                            struct tsm_err *err)
 {
-    e->verb = temporary ? TSM_EDIT_WRITE : TSM_EDIT_REMOVE;
+    e->verb = temporary ? TSM_INVENTORY_WRITE : TSM_INVENTORY_REMOVE;
     e->source = temporary;
     e->paths = &path;
     e->n = 1;
-    int rc = tsm_edit_announce(e, err);
+    int rc = tsm_inventory_announce(e, err);
     if (rc == TSM_OK && temporary)
         rc = rename_durably(e->fs, temporary, path, err);
     else if (rc == TSM_OK && (rc = tsm_fs_remove(e->fs, path, err)) == TSM_OK)
@@ -177,8 +178,8 @@ int tsm_edit_file(struct tsm_edit *e, const char *temporary, const char *path, s
 int tsm_inventory_remove_file(const struct tsm_fs *fs, const char *reason, const char *path,
                               struct tsm_err *err)
 {
-    struct tsm_edit e = {.fs = fs, .reason = reason};
-    int rc = tsm_edit_file(&e, NULL, path, err);
+    struct tsm_inventory_edit e = {.fs = fs, .reason = reason};
+    int rc = tsm_inventory_edit_file(&e, NULL, path, err);
     tsm_inventory_release(&e.inventory);
     return rc;
 }
@@ -186,8 +187,8 @@ int tsm_inventory_remove_file(const struct tsm_fs *fs, const char *reason, const
 int tsm_inventory_install_file(const struct tsm_fs *fs, const char *reason, const char *temporary,
                                const char *path, struct tsm_err *err)
 {
-    struct tsm_edit e = {.fs = fs, .reason = reason};
-    int rc = tsm_edit_file(&e, temporary, path, err);
+    struct tsm_inventory_edit e = {.fs = fs, .reason = reason};
+    int rc = tsm_inventory_edit_file(&e, temporary, path, err);
     tsm_inventory_release(&e.inventory);
     return rc;
 }
@@ -304,7 +305,7 @@ static bool is_there(struct tsm_inventory *v, const char *name)
 static bool lacks_output(struct tsm_inventory *v)
 {
     for (size_t i = 0; i < v->npending; i++)
-        if (v->pending[i].verb == TSM_EDIT_WRITE &&
+        if (v->pending[i].verb == TSM_INVENTORY_WRITE &&
             !tsm_inventory_is_tombstone(v->pending[i].name) && !is_there(v, v->pending[i].name))
             return true;
     return false;
@@ -317,13 +318,13 @@ static int put_outcome(struct tsm_inventory *v, struct tsm_buf *items,
     struct tsm_fs_stat st = {0};
     bool there;
     int rc = tsm_fs_look(v->fs, tsm_inventory_path(v, p->name), &st, &there, err);
-    if (rc != TSM_OK || (!there && p->verb == TSM_EDIT_FLUSH)) /* which may still be at work */
+    if (rc != TSM_OK || (!there && p->verb == TSM_INVENTORY_FLUSH)) /* which may still be at work */
         return rc;
     bool orphan = tsm_inventory_is_tombstone(p->name) && !tsm_inventory_data_file(v, p->name) &&
                   !is_there(v, tsm_inventory_sibling(v, p->name, ".tsm"));
-    if (p->verb == TSM_EDIT_REMOVE && !there && !lacking)
+    if (p->verb == TSM_INVENTORY_REMOVE && !there && !lacking)
         tsm_buf_printf(items, " drop:%s", p->name);
-    else if (p->verb == TSM_EDIT_REMOVE || !there || orphan)
+    else if (p->verb == TSM_INVENTORY_REMOVE || !there || orphan)
         tsm_buf_printf(items, " cancel:%s", p->name);
     else if (put_found(v, items, p->name, NULL) != TSM_OK)
         tsm_inventory_put_file(items, "add",
@@ -398,7 +399,7 @@ static int log_vanished(struct tsm_inventory *v, void (*say)(void *ctx, const ch
 static bool has_open_edit(struct tsm_inventory *v)
 {
     for (size_t i = 0; i < v->npending; i++)
-        if (v->pending[i].verb != TSM_EDIT_FLUSH || is_there(v, v->pending[i].name))
+        if (v->pending[i].verb != TSM_INVENTORY_FLUSH || is_there(v, v->pending[i].name))
             return true;
     return false;
 }
@@ -411,7 +412,7 @@ bool tsm_inventory_is_exact(struct tsm_inventory *v)
     return !v->adoption.len && !has_open_edit(v);
 }
 
-bool tsm_inventory_is_unsettled(struct tsm_inventory *v)
+bool tsm_inventory_needs_recovery(struct tsm_inventory *v)
 {
     if (!v->id)
         return tsm_fs_exists(v->fs, v->folder);
@@ -423,9 +424,9 @@ bool tsm_inventory_is_unsettled(struct tsm_inventory *v)
            v->traces[TSM_TRACE_LOCK] || tsm_inventory_traces_differ(v);
 }
 
-int tsm_inventory_settle(const struct tsm_fs *fs, const char *folder, const char *holder,
-                         void (*say)(void *ctx, const char *message), void *ctx,
-                         struct tsm_err *err)
+int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const char *holder,
+                          void (*say)(void *ctx, const char *message), void *ctx,
+                          struct tsm_err *err)
 {
     struct tsm_inventory v;
     struct tsm_lock lock = {0};
@@ -443,7 +444,7 @@ int tsm_inventory_settle(const struct tsm_fs *fs, const char *folder, const char
         rc = tsm_inventory_begin(&v, err);
         if (rc == TSM_OK && v.traces[TSM_TRACE_LOCK])
             rc = take_lock(fs, folder, holder, 0, &lock, err);
-    } else if (rc == TSM_OK && tsm_inventory_is_unsettled(&v)) {
+    } else if (rc == TSM_OK && tsm_inventory_needs_recovery(&v)) {
         tsm_inventory_release(&v);
         rc = take_lock(fs, folder, holder, 0, &lock, err);
         if (rc == TSM_OK)

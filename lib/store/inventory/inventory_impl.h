@@ -19,7 +19,8 @@ void tsm_inventory_apply(struct tsm_inventory *v, struct tsm_str items);
 /* Appends the item " VERB:NAME:SIZE:DIGEST". */
 void tsm_inventory_put_file(struct tsm_buf *items, const char *verb,
                             const struct tsm_listed_file *f);
-void tsm_inventory_put_pending(struct tsm_buf *items, enum tsm_edit_verb verb, const char *name);
+void tsm_inventory_put_pending(struct tsm_buf *items, enum tsm_inventory_verb verb,
+                               const char *name);
 /* Appends the items that make v out of nothing. */
 void tsm_inventory_put_all(struct tsm_buf *items, const struct tsm_inventory *v);
 

@@ -37,7 +37,7 @@ int tsm_overwritten_check(const struct tsm_fs *fs, const char *folder, int64_t s
             rc = tsm_overwritten_note(v, &v->files[i], err);
     }
     /* The files of a copied directory are read only once, unless this fails. */
-    if (rc == TSM_OK && newer && !tsm_inventory_is_unsettled(v))
+    if (rc == TSM_OK && newer && !tsm_inventory_needs_recovery(v))
         (void)tsm_inventory_append(v, "recovery", TSM_STR(""), false, NULL);
     return rc;
 }

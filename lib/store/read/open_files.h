@@ -34,8 +34,8 @@ struct tsm_open_files {
     bool missing;          /* there is no folder */
     struct tsm_inventory_verdict inventory;
     atomic_size_t bytes; /* memory, without what the single files keep for queries */
-    /* for store/read/outline.c, on any thread: */
-    _Atomic(struct tsm_outline *) outline; /* set once, or NULL */
+    /* for store/read/series_digests.c, on any thread: */
+    _Atomic(struct tsm_series_digests *) outline; /* set once, or NULL */
     atomic_bool outline_wanted, outline_tried;
 
     /* for the owner alone: */

@@ -35,10 +35,10 @@ static const char *keep(struct tsm_sources *s, const char *text)
     return tsm_arena_str(&s->arena, tsm_str_of(text)).p;
 }
 
-static struct tsm_source *add(struct tsm_sources *s)
+static struct tsm_shard_source *add(struct tsm_sources *s)
 {
     TSM_GROW(s->items, s->n + 1, s->cap);
-    s->items[s->n] = (struct tsm_source){0};
+    s->items[s->n] = (struct tsm_shard_source){0};
     return &s->items[s->n++];
 }
 
@@ -124,7 +124,7 @@ static int list_both(const struct tsm_fs *fs, const char *dir, const char *tail,
 
 static int compare_sources(const void *a, const void *b)
 {
-    const struct tsm_source *x = a, *y = b;
+    const struct tsm_shard_source *x = a, *y = b;
     int c = tsm_str_cmp(x->db, y->db);
     c = c ? c : tsm_str_cmp(x->rp, y->rp);
     return c ? c : (x->id > y->id) - (x->id < y->id);
@@ -146,10 +146,10 @@ static int add_policy(const struct tsm_fs *fs, const char *dir, const char *db, 
         bool has_wal;
         if (!tsm_parse_uint(tsm_str_of(l.names[i]), &id) || l.names[i][0] == '0')
             continue;
-        struct tsm_source *source = add(s);
+        struct tsm_shard_source *source = add(s);
         char *path = tsm_path_shard(dir, db_name, rp_name, id),
              *wal = tsm_path_wal(dir, db_name, rp_name, id);
-        *source = (struct tsm_source){
+        *source = (struct tsm_shard_source){
             .db = db_name, .rp = rp_name, .id = id, .path = keep(s, path)};
         r = tsm_is_dir(fs, wal, &has_wal, err);
         if (r == TSM_OK && has_wal)
@@ -184,7 +184,7 @@ static int add_database(const struct tsm_fs *fs, const char *dir, const char *db
 }
 
 /* first: where the shards of this directory begin in s. */
-static void add_if_lost(const struct tsm_fs *fs, const char *dir, struct tsm_source shard,
+static void add_if_lost(const struct tsm_fs *fs, const char *dir, struct tsm_shard_source shard,
                         size_t first, struct tsm_sources *s)
 {
     struct tsm_inventory v = {0};
@@ -193,10 +193,10 @@ static void add_if_lost(const struct tsm_fs *fs, const char *dir, struct tsm_sou
         while (first < s->n && compare_sources(&s->items[first], &shard) != 0)
             first++;
         if (first == s->n)
-            *add(s) = (struct tsm_source){.db = tsm_arena_str(&s->arena, shard.db),
-                                          .rp = tsm_arena_str(&s->arena, shard.rp),
-                                          .id = shard.id,
-                                          .path = keep(s, path)};
+            *add(s) = (struct tsm_shard_source){.db = tsm_arena_str(&s->arena, shard.db),
+                                                .rp = tsm_arena_str(&s->arena, shard.rp),
+                                                .id = shard.id,
+                                                .path = keep(s, path)};
         s->items[first].lost = true;
     }
     tsm_inventory_release(&v);
@@ -209,7 +209,7 @@ static void add_lost(const struct tsm_fs *fs, const char *dir, const struct tsm_
     for (size_t i = 0; i < m->ndatabases; i++)
         for (size_t j = 0; j < m->databases[i].nrps; j++) {
             const struct tsm_rp *p = &m->databases[i].rps[j];
-            struct tsm_source shard = {.db = m->databases[i].name, .rp = p->name};
+            struct tsm_shard_source shard = {.db = m->databases[i].name, .rp = p->name};
             if ((db.n && !tsm_str_eq(db, shard.db)) || (rp.n && !tsm_str_eq(rp, shard.rp)))
                 continue;
             for (size_t k = 0; k < p->ngroups; k++)
@@ -236,7 +236,7 @@ static void name_owners(const struct tsm_fs *fs, const char *dir, const struct t
 {
     size_t kept = first;
     for (size_t i = first; i < s->n; i++) {
-        struct tsm_source shard = s->items[i];
+        struct tsm_shard_source shard = s->items[i];
         if (tsm_folder_find_owner(fs, dir, m, &shard.db, &shard.rp, shard.id)) {
             char *path = tsm_path_shard(dir, shard.db, shard.rp, shard.id);
             shard.db = tsm_arena_str(&s->arena, shard.db);
@@ -347,7 +347,7 @@ static int add_tree(const struct tsm_fs *fs, const char *dir, unsigned depth, st
     if (r != TSM_OK)
         return r;
     if (has_tsm(&l) || has_log(&l) || lists_files(fs, dir)) {
-        struct tsm_source *source = add(s);
+        struct tsm_shard_source *source = add(s);
         source->path = keep(s, dir);
         source->wal = has_log(&l) ? source->path : NULL;
     }
@@ -367,7 +367,7 @@ static int add_tree(const struct tsm_fs *fs, const char *dir, unsigned depth, st
 /* All files make one shard, wherever they come among the operands. */
 static void add_file(const char *path, struct tsm_sources *s)
 {
-    struct tsm_source *loose = NULL;
+    struct tsm_shard_source *loose = NULL;
     for (size_t i = 0; i < s->n && !loose; i++)
         if (!s->items[i].path)
             loose = &s->items[i];
@@ -410,7 +410,7 @@ void tsm_sources_release(struct tsm_sources *s)
     *s = (struct tsm_sources){0};
 }
 
-int tsm_source_open(const struct tsm_fs *fs, const struct tsm_source *s,
+int tsm_source_open(const struct tsm_fs *fs, const struct tsm_shard_source *s,
                     const struct tsm_damage *damage, struct tsm_shard **shard, struct tsm_err *err)
 {
     if (s->nfiles)

@@ -8,7 +8,7 @@
 #include "store/read/shard.h"
 
 /* One shard. All texts belong to the list. */
-struct tsm_source {
+struct tsm_shard_source {
     struct tsm_str db, rp; /* empty outside of a data directory */
     uint64_t id;           /* the number of the shard; 0 outside of a data directory */
     const char *path;      /* its folder; may be missing if wal exists, or if lost */
@@ -22,7 +22,7 @@ struct tsm_source {
 };
 
 struct tsm_sources {
-    struct tsm_source *items;
+    struct tsm_shard_source *items;
     size_t n, cap;
     struct tsm_arena arena;
 };
@@ -41,7 +41,7 @@ int tsm_sources_add(const struct tsm_fs *fs, const char *path, struct tsm_str db
                     struct tsm_sources *s, struct tsm_err *err);
 void tsm_sources_release(struct tsm_sources *s);
 
-int tsm_source_open(const struct tsm_fs *fs, const struct tsm_source *s,
+int tsm_source_open(const struct tsm_fs *fs, const struct tsm_shard_source *s,
                     const struct tsm_damage *damage, struct tsm_shard **shard, struct tsm_err *err);
 
 /* *is: whether path is a directory. A missing path is none. Any other failure is an error, so that

@@ -4,8 +4,8 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
-#include "query/exec/aggregate/narrow.h"
-#include "query/exec/aggregate/sieve.h"
+#include "query/exec/aggregate/rank_select.h"
+#include "query/exec/aggregate/top_k.h"
 #include "query/exec/aggregate/steps.h"
 #include "query/exec/shards/shards_fold.h"
 #include "query/expr/rank.h"
@@ -764,7 +764,7 @@ static bool reduce_narrowed(struct tsm_agg_reducer *k)
 {
     struct tsm_agg_state few = {.type = k->c->type, .values = true, .timed = k->c->timed};
     struct tsm_agg_origin *origins = NULL;
-    if (!tsm_agg_narrow_loaded(k, &few, &origins))
+    if (!tsm_agg_rank_select_loaded(k, &few, &origins))
         return false;
     tsm_agg_reduce_list(k, &few, origins);
     tsm_agg_state_release(&few);

@@ -2,7 +2,7 @@
 #include "query/exec/aggregate/tally.h"
 
 #include "base/alloc.h"
-#include "query/exec/aggregate/sieve.h"
+#include "query/exec/aggregate/top_k.h"
 #include "query/exec/aggregate/steps.h"
 #include "base/banned.h"
 

@@ -35,7 +35,7 @@ struct tsm_meter_track { /* zeroed at first */
 
 struct tsm_meter_worker { /* one for each thread */
     const struct tsm_run *r;
-    const struct tsm_program *when;
+    const struct tsm_expr_program *when;
     struct tsm_program_space *space;
     unsigned rounds;
 };

@@ -15,7 +15,7 @@
 enum { BATCH_CELLS = 1 << 18, LEAST_ROWS = 16, MANY_FIELDS = 64 };
 
 struct filter {
-    const struct tsm_program *program;
+    const struct tsm_expr_program *program;
     const struct tsm_demand *demand;
     size_t *fields; /* that it reads */
     size_t nfields, capfields;
@@ -38,7 +38,7 @@ struct tsm_row_reader {
     const struct tsm_measurement *measurement; /* a plan that is being made reuses its units */
     size_t series;
     struct tsm_span range;
-    const struct tsm_program *filter;
+    const struct tsm_expr_program *filter;
     struct tsm_series_field *open; /* the first ntested are those of the filter */
     size_t nopen, ntested, nused;
     struct tsm_series_field **makers; /* those of them that give the times */
@@ -74,9 +74,9 @@ size_t tsm_row_input(void *ctx, const struct tsm_expr *e, enum tsm_type *type)
     return i;
 }
 
-const struct tsm_program **tsm_filter_programs(struct tsm_plan *p)
+const struct tsm_expr_program **tsm_filter_programs(struct tsm_plan *p)
 {
-    const struct tsm_program **out = tsm_arena_calloc(&p->arena, p->nfilters * sizeof *out);
+    const struct tsm_expr_program **out = tsm_arena_calloc(&p->arena, p->nfilters * sizeof *out);
     for (size_t i = 1; i < p->nfilters; i++)
         out[i] = tsm_program_new(&p->arena, p->filters[i], TSM_RULES_FIELDS, tsm_row_input, p);
     return out;
@@ -126,7 +126,7 @@ static bool note_read(void *ctx, const struct tsm_expr *e)
 /* ---- the reader ------------------------------------------------------------------------------ */
 
 struct tsm_row_reader *tsm_row_reader_new(const struct tsm_plan *p,
-                                          const struct tsm_program *const *programs)
+                                          const struct tsm_expr_program *const *programs)
 {
     struct tsm_row_reader *r = tsm_calloc(1, sizeof *r);
     r->p = p;

@@ -20,7 +20,7 @@ struct tsm_row_reader; /* one per thread */
 /* programs: those of the plan's filters, NULL for TSM_NO_FILTER. Their inputs are the columns of a
  * batch. */
 struct tsm_row_reader *tsm_row_reader_new(const struct tsm_plan *p,
-                                          const struct tsm_program *const *programs);
+                                          const struct tsm_expr_program *const *programs);
 void tsm_row_reader_free(struct tsm_row_reader *r); /* NULL is allowed */
 
 /* Begins with series s, an index in u->series. wanted: per field of the plan, whether its values
@@ -43,7 +43,7 @@ int tsm_row_reader_next(struct tsm_row_reader *r, struct tsm_batch *batch, struc
 /* For programs over such a batch; the context is the plan. */
 tsm_input_of tsm_row_input;
 /* Compiles all filters of the plan. The programs are in the plan's arena. */
-const struct tsm_program **tsm_filter_programs(struct tsm_plan *p);
+const struct tsm_expr_program **tsm_filter_programs(struct tsm_plan *p);
 /* Whether a filter of the plan, or TSM_NO_FILTER, reads this field. */
 bool tsm_filter_reads(const struct tsm_plan *p, uint32_t filter, size_t field);
 

@@ -7,7 +7,7 @@
 #include "base/alloc.h"
 #include "base/parallel.h"
 #include "query/exec/aggregate/aggregate_rows.h"
-#include "query/exec/aggregate/narrow.h"
+#include "query/exec/aggregate/rank_select.h"
 #include "query/exec/shards/shards_fold.h"
 #include "query/exec/shards/shards_fold_slices.h"
 #include "query/exec/aggregate/tally.h"
@@ -293,7 +293,7 @@ static int give_wave(struct waves *k, struct tsm_agg_wave *w, struct tsm_agg_gro
 /* Another machine can only do with the result if it has no values to add. */
 static bool can_narrow(const struct waves *k, uint32_t group, size_t call)
 {
-    return (!k->states || k->r->whole) && tsm_agg_can_narrow(&k->rows.agg, call, group);
+    return (!k->states || k->r->whole) && tsm_agg_can_rank_select(&k->rows.agg, call, group);
 }
 
 static int run_narrowed(struct waves *k, uint32_t group, size_t call, struct tsm_agg_result *out,
@@ -301,7 +301,7 @@ static int run_narrowed(struct waves *k, uint32_t group, size_t call, struct tsm
 {
     struct tsm_agg_tally *t = tsm_agg_tally_new(k->r, &k->rows.agg.calls[call], group);
     t->reducer.call = call;
-    int code = tsm_agg_narrow(&k->rows.agg, call, group, &t->values, &t->origins, err);
+    int code = tsm_agg_rank_select(&k->rows.agg, call, group, &t->values, &t->origins, err);
     if (!code)
         code = k->states
                    ? tsm_agg_give_values(&t->reducer, group, &t->values, t->origins, k->states, err)

@@ -13,7 +13,7 @@
 #include <stdatomic.h>
 
 #include "query/exec/aggregate/aggregate.h"
-#include "query/exec/borders.h"
+#include "query/exec/interval_bounds.h"
 #include "query/expr/merge.h"
 
 struct tsm_agg_span { /* a range of time; empty if min > max */
@@ -71,7 +71,8 @@ struct tsm_agg_wave {
     size_t ntasks;
     int64_t base; /* start of the first interval, for dense arrays */
     size_t nwindows;
-    struct tsm_borders borders;   /* if there is this table, its slots stand for the intervals */
+    struct tsm_interval_bounds
+        borders;                  /* if there is this table, its slots stand for the intervals */
     struct tsm_agg_level *levels; /* per member and call: the points that tsm_agg_join() made */
     struct tsm_agg_family {
         size_t *members;

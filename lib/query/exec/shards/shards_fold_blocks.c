@@ -14,7 +14,7 @@
  */
 #include "query/exec/series/prefetch.h"
 #include "query/exec/shards/shards_fold.h"
-#include "query/exec/aggregate/sieve.h"
+#include "query/exec/aggregate/top_k.h"
 #include "query/expr/rank.h"
 #include "store/read/key_facts.h"
 
@@ -42,7 +42,7 @@ struct worker {
     /* the call whose values are being read; others may read the same values */
     uint32_t first;
     bool by_table;                /* the borders of the wave filter these values */
-    struct tsm_agg_sieve *sieves; /* per call */
+    struct tsm_agg_top_k *sieves; /* per call */
     size_t series;                /* its number in the wave */
     unsigned thread;
     size_t contests, outdone; /* keys of the task: see is_outdone() */
@@ -98,7 +98,7 @@ struct piece {
 
 static inline struct piece piece_in_table(const struct worker *k, size_t number)
 {
-    const struct tsm_borders *b = &k->w->borders;
+    const struct tsm_interval_bounds *b = &k->w->borders;
     if (number == b->n)
         return (struct piece){.window.end = INT64_MAX, .slot = SIZE_MAX, .number = number};
     struct tsm_time_piece p = b->pieces[number];
@@ -109,7 +109,7 @@ static struct piece piece_at(const struct worker *k, int64_t t)
 {
     const struct tsm_compiled *c = k->w->a->r->c;
     if (k->w->borders.pieces)
-        return piece_in_table(k, tsm_borders_find(&k->w->borders, t));
+        return piece_in_table(k, tsm_interval_bounds_find(&k->w->borders, t));
     struct piece p = {.window = tsm_window_at(c, t)};
     if (c->interval && k->w->nwindows != SIZE_MAX) /* the difference may not fit int64_t */
         p.slot = ((uint64_t)t - (uint64_t)k->w->base) / (uint64_t)c->interval;
@@ -119,7 +119,7 @@ static struct piece piece_at(const struct worker *k, int64_t t)
 /* The same for a time behind the piece p. Mostly it is in the next one. */
 static inline struct piece piece_after(const struct worker *k, const struct piece *p, int64_t t)
 {
-    const struct tsm_borders *b = &k->w->borders;
+    const struct tsm_interval_bounds *b = &k->w->borders;
     const struct tsm_compiled *c = k->w->a->r->c;
     int64_t end;
     if (p->number + 1 < b->n && t < b->pieces[p->number + 1].end)
@@ -206,16 +206,16 @@ static int add_sifted(struct worker *k, size_t call, const int64_t *t, const cha
 {
     const struct tsm_compiled *q = k->w->a->r->c;
     const struct tsm_agg_call *c = &k->w->a->calls[call];
-    struct tsm_agg_sieve *sieve = &k->sieves[call];
+    struct tsm_agg_top_k *sieve = &k->sieves[call];
     struct tsm_agg_state *s = &k->task->states[call];
     size_t cap = s->cap, text = k->task->text.bytes;
     for (size_t i = 0, end; i < n; i = end) {
         if (sieve->open && t[i] >= sieve->end)
-            tsm_agg_sieve_close(sieve, c, s);
+            tsm_agg_top_k_close(sieve, c, s);
         if (!sieve->open)
             sieve->end = tsm_window_at(q, t[i]).end;
         end = sieve->end == INT64_MAX ? n : run_end(t, i, n, sieve->end);
-        tsm_agg_sieve_add(sieve, c, q->descending, t + i, v + i * tsm_value_size(c->type), end - i,
+        tsm_agg_top_k_add(sieve, c, q->descending, t + i, v + i * tsm_value_size(c->type), end - i,
                           s, &k->task->text);
     }
     int code = account_growth(k, call, cap);
@@ -232,7 +232,7 @@ static int close_sieves(struct worker *k, bool last)
         if (!k->sieves[c].open || !(last || a->r->c->interval || a->calls[c].entered))
             continue;
         size_t cap = k->task->states[c].cap;
-        tsm_agg_sieve_close(&k->sieves[c], &a->calls[c], &k->task->states[c]);
+        tsm_agg_top_k_close(&k->sieves[c], &a->calls[c], &k->task->states[c]);
         code = account_growth(k, c, cap);
     }
     return code;
@@ -330,7 +330,7 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
     int code = TSM_OK;
     (void)err;                     /* it is k->err */
     if (a->calls[k->first].best) { /* top() and bottom() only need blocks with better points */
-        const struct tsm_agg_sieve *sieve = &k->sieves[k->first];
+        const struct tsm_agg_top_k *sieve = &k->sieves[k->first];
         *taken = tmax < sieve->end && tsm_agg_best_beats(&sieve->best, tmin, s);
         return TSM_OK;
     }
@@ -755,7 +755,7 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
     for (size_t c = 0; c < a->ncalls; c++)
         shrink(w, &a->calls[c], &task->states[c]);
     for (size_t c = 0; c < a->ncalls; c++)
-        tsm_agg_sieve_release(&k.sieves[c]);
+        tsm_agg_top_k_release(&k.sieves[c]);
     tsm_free(k.sieves);
     tsm_free(k.starts);
     return code;

@@ -197,11 +197,12 @@ static int make_table(struct tsm_agg_wave *w, struct tsm_agg_span s, int64_t ste
                       struct tsm_err *err)
 {
     const struct tsm_run *r = w->a->r;
-    struct tsm_borders *b = &w->borders;
+    struct tsm_interval_bounds *b = &w->borders;
     if (!tsm_windows_tile(r->c, s.min, s.max))
         return r->formulas ? tsm_needs_rows(err) : TSM_OK;
-    int code = table_pays(w, count_steps(s, step), s) ? tsm_borders_make(b, r, s.min, s.max, err)
-                                                      : TSM_OK;
+    int code = table_pays(w, count_steps(s, step), s)
+                   ? tsm_interval_bounds_make(b, r, s.min, s.max, err)
+                   : TSM_OK;
     atomic_fetch_add(&w->bytes, b->cap * sizeof *b->pieces + b->capslots * sizeof *b->times);
     /* The values of a date part come again and again, so only dense arrays bound its points. */
     return !code && r->c->nparts && (!b->pieces || b->nslots > MOST_WINDOWS) ? tsm_needs_rows(err)
@@ -212,9 +213,9 @@ static int make_table(struct tsm_agg_wave *w, struct tsm_agg_span s, int64_t ste
 static struct tsm_agg_span find_slots(const struct tsm_agg_wave *w, struct tsm_agg_span s)
 {
     const struct tsm_compiled *c = w->a->r->c;
-    const struct tsm_borders *b = &w->borders;
+    const struct tsm_interval_bounds *b = &w->borders;
     if (b->pieces) {
-        size_t from = tsm_borders_find(b, s.min), to = tsm_borders_find(b, s.max);
+        size_t from = tsm_interval_bounds_find(b, s.min), to = tsm_interval_bounds_find(b, s.max);
         struct tsm_agg_span slots = {INT64_MAX, INT64_MIN};
         for (size_t i = from; i <= to && i < b->n; i++) {
             widen(&slots, (struct tsm_agg_span){b->pieces[i].slot, b->pieces[i].slot});
@@ -249,7 +250,7 @@ static void place_members(struct tsm_agg_wave *w, const struct tsm_agg_span *spa
 int tsm_agg_find_windows(struct tsm_agg_wave *w, struct tsm_err *err)
 {
     const struct tsm_compiled *c = w->a->r->c;
-    int64_t step = tsm_borders_step(w->a->r);
+    int64_t step = tsm_interval_bounds_step(w->a->r);
     bool alone = are_all_alone(w);
     w->nwindows = SIZE_MAX;
     if (alone && !step && !w->a->r->formulas)
@@ -400,7 +401,7 @@ void tsm_agg_wave_release(struct tsm_agg_wave *w)
     }
     for (size_t i = 0; w->levels && i < w->nmembers * w->a->ncalls; i++)
         tsm_agg_level_release(&w->levels[i]);
-    tsm_borders_release(&w->borders);
+    tsm_interval_bounds_release(&w->borders);
     tsm_free(w->next);
     tsm_free(w->leads);
     tsm_free(w->families);

@@ -5,7 +5,7 @@
 #include "query/exec/shards/shards_fold.h"
 
 #include "base/alloc.h"
-#include "query/exec/aggregate/narrow.h"
+#include "query/exec/aggregate/rank_select.h"
 #include "base/banned.h"
 
 struct giving { /* of a group */
@@ -98,7 +98,7 @@ static int give_values(struct giving *g)
     const struct tsm_agg_call *c = g->k.c;
     struct tsm_agg_state s = {.fn = c->fn, .type = c->type, .values = true, .timed = c->timed};
     struct tsm_agg_origin *origins = NULL;
-    if (!g->k.r->whole || !tsm_agg_narrow_loaded(&g->k, &s, &origins))
+    if (!g->k.r->whole || !tsm_agg_rank_select_loaded(&g->k, &s, &origins))
         tsm_agg_list_values(&g->k, &s, &origins);
     int code = give_list(g, &s, origins);
     tsm_free(origins);

@@ -29,7 +29,7 @@ struct reader {
     struct input *inputs;
     size_t ninputs, capinputs, nread;
     struct tsm_cells *vecs;
-    struct tsm_program *filter; /* or NULL */
+    struct tsm_expr_program *filter; /* or NULL */
     struct tsm_program_space *space;
     uint8_t *mask;
     int64_t *t;

@@ -1,5 +1,5 @@
-/* store/read/outline.c: makes an outline by one walk over the keys of a shard's files. */
-#include "store/read/outline.h"
+/* store/read/series_digests.c: makes an outline by one walk over the keys of a shard's files. */
+#include "store/read/series_digests.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -117,12 +117,13 @@ static bool unescape_names(struct maker *k)
 
 static int compare_names(const void *x, const void *y)
 {
-    const struct tsm_outlined *a = x, *b = y;
+    const struct tsm_series_digest *a = x, *b = y;
     return tsm_str_cmp(a->name, b->name);
 }
 
 /* The keys of a measurement need not be neighbours, so its series are counted first. */
-static void place_series(const struct maker *k, struct tsm_outline *o, struct tsm_keys_digest *to)
+static void place_series(const struct maker *k, struct tsm_series_digests *o,
+                         struct tsm_keys_digest *to)
 {
     for (size_t i = 0; i < k->nseries; i++)
         o->measurements[k->series[i].measurement].nseries++;
@@ -131,19 +132,19 @@ static void place_series(const struct maker *k, struct tsm_outline *o, struct ts
         o->measurements[i].series = to + end;
     }
     for (size_t i = 0; i < k->nseries; i++) {
-        struct tsm_outlined *m = &o->measurements[k->series[i].measurement];
+        struct tsm_series_digest *m = &o->measurements[k->series[i].measurement];
         to[--m->series - to] = k->series[i].digest;
         add_digest(&m->digest, k->series[i].digest);
         add_digest(&o->digest, k->series[i].digest);
     }
 }
 
-static struct tsm_outline *pack(const struct maker *k)
+static struct tsm_series_digests *pack(const struct maker *k)
 {
-    size_t bytes = sizeof(struct tsm_outline) + k->nseries * sizeof(struct tsm_keys_digest);
+    size_t bytes = sizeof(struct tsm_series_digests) + k->nseries * sizeof(struct tsm_keys_digest);
     for (size_t i = 0; i < k->names.n; i++)
-        bytes += sizeof(struct tsm_outlined) + k->names.items[i].s.n;
-    struct tsm_outline *o = tsm_calloc(1, bytes);
+        bytes += sizeof(struct tsm_series_digest) + k->names.items[i].s.n;
+    struct tsm_series_digests *o = tsm_calloc(1, bytes);
     o->bytes = bytes;
     o->n = k->names.n;
     struct tsm_keys_digest *series = (void *)(o->measurements + o->n);
@@ -158,7 +159,7 @@ static struct tsm_outline *pack(const struct maker *k)
     return o;
 }
 
-static struct tsm_outline *walk(struct tsm_reader *const *files, size_t n)
+static struct tsm_series_digests *walk(struct tsm_reader *const *files, size_t n)
 {
     struct maker k = {0};
     struct tsm_key_walk w;
@@ -169,7 +170,7 @@ static struct tsm_outline *walk(struct tsm_reader *const *files, size_t n)
     tsm_key_walk_release(&w);
     for (size_t i = 0; i < n && sound; i++)
         sound = tsm_reader_check(files[i], TSM_OK, NULL) == TSM_OK;
-    struct tsm_outline *o = sound && unescape_names(&k) ? pack(&k) : NULL;
+    struct tsm_series_digests *o = sound && unescape_names(&k) ? pack(&k) : NULL;
     tsm_name_set_release(&k.names);
     tsm_name_set_release(&k.fields);
     tsm_free(k.types);
@@ -194,13 +195,13 @@ static bool open_keys(struct tsm_reader *r, struct tsm_reader **keys)
     return tsm_reader_check_keys(*keys, 0, (*keys)->nkeys, &why) == TSM_OK;
 }
 
-static struct tsm_outline *make(const struct tsm_shard *s)
+static struct tsm_series_digests *make(const struct tsm_shard *s)
 {
     struct tsm_reader **files = tsm_calloc(s->nfiles + 1, sizeof(struct tsm_reader *));
     bool sound = true;
     for (size_t i = 0; i < s->nfiles && sound; i++)
         sound = open_keys(s->files[i], &files[i]);
-    struct tsm_outline *o = sound ? walk(files, s->nfiles) : NULL;
+    struct tsm_series_digests *o = sound ? walk(files, s->nfiles) : NULL;
     for (size_t i = 0; i < s->nfiles; i++)
         if (files[i] != s->files[i])
             tsm_reader_close(files[i]);
@@ -222,12 +223,13 @@ static bool pay(const struct tsm_shard *s, uint64_t most, uint64_t *budget)
     return true;
 }
 
-struct tsm_outline *tsm_outline_new(const struct tsm_shard *s, uint64_t *budget)
+struct tsm_series_digests *tsm_series_digests_new(const struct tsm_shard *s, uint64_t *budget)
 {
     return !s->live && !s->log && pay(s, SMALL, budget) ? make(s) : NULL;
 }
 
-const struct tsm_outline *tsm_outline_kept(const struct tsm_shard *s, uint64_t *budget)
+const struct tsm_series_digests *tsm_series_digests_kept(const struct tsm_shard *s,
+                                                         uint64_t *budget)
 {
     if (!s->table || s->live)
         return NULL;
@@ -238,15 +240,15 @@ const struct tsm_outline *tsm_outline_kept(const struct tsm_shard *s, uint64_t *
         atomic_exchange(&files->outline_tried, true))
         return atomic_load(&files->outline);
     struct tsm_account *asker = tsm_account_enter(NULL);
-    struct tsm_outline *o = make(s);
+    struct tsm_series_digests *o = make(s);
     tsm_account_enter(asker);
     files->bytes += o ? o->bytes : 0;
     atomic_store(&files->outline, o);
     return o;
 }
 
-const struct tsm_outlined *tsm_outline_find(const struct tsm_outline *o, struct tsm_str name,
-                                            size_t *hint)
+const struct tsm_series_digest *tsm_series_digests_find(const struct tsm_series_digests *o,
+                                                        struct tsm_str name, size_t *hint)
 {
     size_t from = 0, to = o->n;
     for (size_t at = *hint < to ? *hint : to - 1; from < to;) {
@@ -286,7 +288,7 @@ size_t tsm_digest_set_add(struct tsm_digest_set *set, struct tsm_keys_digest d)
     return i;
 }
 
-void tsm_digest_set_add_series(struct tsm_digest_set *set, const struct tsm_outlined *m)
+void tsm_digest_set_add_series(struct tsm_digest_set *set, const struct tsm_series_digest *m)
 {
     enum { BYTES = 256 }; /* for a digest: most of the account must remain for other work */
     tsm_digest_set_add(set, m->digest);
@@ -297,7 +299,7 @@ void tsm_digest_set_add_series(struct tsm_digest_set *set, const struct tsm_outl
         tsm_digest_set_add(set, m->series[i]);
 }
 
-bool tsm_digest_set_has_series(const struct tsm_digest_set *set, const struct tsm_outlined *m)
+bool tsm_digest_set_has_series(const struct tsm_digest_set *set, const struct tsm_series_digest *m)
 {
     if (find_digest(set, m->digest) < set->n)
         return true;

@@ -1,5 +1,5 @@
-/* query/exec/aggregate/sieve.c: keeps the best or the distinct values of an interval. */
-#include "query/exec/aggregate/sieve.h"
+/* query/exec/aggregate/top_k.c: keeps the best or the distinct values of an interval. */
+#include "query/exec/aggregate/top_k.h"
 
 #include <math.h>
 
@@ -66,7 +66,7 @@ static void add_converted(struct tsm_value_set *d, const int64_t *t, const void 
     }
 }
 
-void tsm_agg_sieve_add(struct tsm_agg_sieve *s, const struct tsm_agg_call *c, bool descending,
+void tsm_agg_top_k_add(struct tsm_agg_top_k *s, const struct tsm_agg_call *c, bool descending,
                        const int64_t *t, const void *v, size_t n, struct tsm_agg_state *to,
                        struct tsm_arena *text)
 {
@@ -87,7 +87,7 @@ static int compare_times(const void *x, const void *y)
     return (a->t > b->t) - (a->t < b->t);
 }
 
-void tsm_agg_sieve_close(struct tsm_agg_sieve *s, const struct tsm_agg_call *c,
+void tsm_agg_top_k_close(struct tsm_agg_top_k *s, const struct tsm_agg_call *c,
                          struct tsm_agg_state *to)
 {
     struct tsm_agg_best *b = &s->best;
@@ -102,7 +102,7 @@ void tsm_agg_sieve_close(struct tsm_agg_sieve *s, const struct tsm_agg_call *c,
     s->open = false;
 }
 
-void tsm_agg_sieve_release(struct tsm_agg_sieve *s)
+void tsm_agg_top_k_release(struct tsm_agg_top_k *s)
 {
     tsm_agg_best_release(&s->best);
     tsm_value_set_release(&s->seen);

@@ -1,5 +1,5 @@
-/* cluster/recovery/visits.c: notes facts that the daemon never makes true, and looks for new ones. */
-#include "cluster/recovery/visits.h"
+/* cluster/recovery/external_changes.c: notes facts that the daemon never makes true, and looks for new ones. */
+#include "cluster/recovery/external_changes.h"
 
 #include <inttypes.h>
 
@@ -77,7 +77,7 @@ static bool has_new_traces(struct look *l, struct tsm_str db, const struct tsm_r
     return has;
 }
 
-static struct tsm_visits look(struct look *l, const struct tsm_meta *m)
+static struct tsm_external_changes look(struct look *l, const struct tsm_meta *m)
 {
     bool log = is_original(l, "raft"), meta = is_original(l, "meta/" TSM_HOME_NOTE);
     bool data = is_original(l, "data/" TSM_HOME_NOTE);
@@ -85,15 +85,15 @@ static struct tsm_visits look(struct look *l, const struct tsm_meta *m)
     bool has_position = tsm_fs_exists(l->fs, below(l, POSITION));
     bool lost_position = !is_known(l, POSITION, has_position) && !has_position;
     bool near = !l->noting || tsm_place_same_mount(l->dir, below(l, "meta"));
-    struct tsm_visits v = {.replaced = (log && !meta && !data) || lost_position,
-                           .one_disk = is_known(l, "one-disk", near)};
+    struct tsm_external_changes v = {.replaced = (log && !meta && !data) || lost_position,
+                                     .one_disk = is_known(l, "one-disk", near)};
     for (size_t i = 0; i < m->ndatabases; i++)
         for (size_t k = 0; k < m->databases[i].nrps; k++)
             v.influxd |= has_new_traces(l, m->databases[i].name, &m->databases[i].rps[k]);
     return v;
 }
 
-int tsm_visits_forget(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+int tsm_external_changes_forget(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
 {
     char *path = tsm_path_join(dir, FACTS);
     int rc = TSM_OK;
@@ -103,7 +103,7 @@ int tsm_visits_forget(const struct tsm_fs *fs, const char *dir, struct tsm_err *
     return rc;
 }
 
-int tsm_visits_begin(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+int tsm_external_changes_begin(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
 {
     struct look l = {.fs = fs, .dir = dir, .noting = true};
     struct tsm_meta m = {0};
@@ -115,14 +115,14 @@ int tsm_visits_begin(const struct tsm_fs *fs, const char *dir, struct tsm_err *e
     tsm_meta_release(&m);
     tsm_buf_release(&l.facts);
     tsm_arena_release(&l.texts);
-    return rc == TSM_ENOSPC ? tsm_visits_forget(fs, dir, err) : rc;
+    return rc == TSM_ENOSPC ? tsm_external_changes_forget(fs, dir, err) : rc;
 }
 
-struct tsm_visits tsm_visits_find(const struct tsm_fs *fs, const char *dir,
-                                  const struct tsm_meta *m)
+struct tsm_external_changes tsm_external_changes_find(const struct tsm_fs *fs, const char *dir,
+                                                      const struct tsm_meta *m)
 {
     struct look l = {.fs = fs, .dir = dir};
-    struct tsm_visits v = {0};
+    struct tsm_external_changes v = {0};
     if (tsm_fs_read_file(fs, below(&l, FACTS), INT32_MAX, &l.facts, NULL) == TSM_OK && l.facts.len)
         v = look(&l, m);
     tsm_buf_release(&l.facts);

@@ -1,8 +1,8 @@
 /*
- * query/exec/aggregate/narrow.c: passes over the values of a group, in memory or in its shards. An open shard
+ * query/exec/aggregate/rank_select.c: passes over the values of a group, in memory or in its shards. An open shard
  * gives the same values each time, whatever is written meanwhile (store/read/live.h).
  */
-#include "query/exec/aggregate/narrow.h"
+#include "query/exec/aggregate/rank_select.h"
 
 #include "base/alloc.h"
 #include "query/expr/rank.h"
@@ -92,8 +92,8 @@ static bool has_repeats(enum tsm_type type, const union tsm_num *sample, size_t 
     return repeats > 1 && repeats * n > taken * taken;
 }
 
-bool tsm_agg_narrow_loaded(const struct tsm_agg_reducer *k, struct tsm_agg_state *to,
-                           struct tsm_agg_origin **origins)
+bool tsm_agg_rank_select_loaded(const struct tsm_agg_reducer *k, struct tsm_agg_state *to,
+                                struct tsm_agg_origin **origins)
 {
     const struct tsm_agg_call *c = k->c;
     size_t n = is_ranked(c) && !k->r->c->interval ? pass_loaded(k, NULL) : 0, at;
@@ -138,7 +138,7 @@ static void search_init(struct search *s, const struct tsm_agg *a, size_t call, 
     tsm_agg_range(&s->members, 0, &s->span.min, &s->span.max);
 }
 
-bool tsm_agg_can_narrow(const struct tsm_agg *a, size_t call, uint32_t group)
+bool tsm_agg_can_rank_select(const struct tsm_agg *a, size_t call, uint32_t group)
 {
     uint64_t interval = (uint64_t)a->r->c->interval;
     struct search s;
@@ -193,8 +193,9 @@ static int64_t clamp(int64_t t, struct tsm_agg_span s)
     return t < s.min ? s.min : t > s.max ? s.max : t;
 }
 
-int tsm_agg_narrow(const struct tsm_agg *a, size_t call, uint32_t group, struct tsm_agg_state *to,
-                   struct tsm_agg_origin **origins, struct tsm_err *err)
+int tsm_agg_rank_select(const struct tsm_agg *a, size_t call, uint32_t group,
+                        struct tsm_agg_state *to, struct tsm_agg_origin **origins,
+                        struct tsm_err *err)
 {
     bool down = a->r->c->descending;
     struct search s;

@@ -1,5 +1,5 @@
-/* query/exec/borders.c: walks through time from one border to the next. */
-#include "query/exec/borders.h"
+/* query/exec/interval_bounds.c: walks through time from one border to the next. */
+#include "query/exec/interval_bounds.h"
 
 #include "base/alloc.h"
 #include "base/buf.h"
@@ -57,7 +57,7 @@ static bool find_causes(const struct tsm_run *r, struct causes *c)
     return false;
 }
 
-int64_t tsm_borders_step(const struct tsm_run *r)
+int64_t tsm_interval_bounds_step(const struct tsm_run *r)
 {
     struct causes c;
     int64_t step = r->c->interval ? r->c->interval : INT64_MAX;
@@ -76,7 +76,7 @@ int64_t tsm_borders_step(const struct tsm_run *r)
 /* ---- the table ------------------------------------------------------------------------------- */
 
 struct maker {
-    struct tsm_borders *b;
+    struct tsm_interval_bounds *b;
     const struct tsm_compiled *c;
     struct causes causes;
     struct tsm_window window;
@@ -84,7 +84,7 @@ struct maker {
     struct tsm_arena keys;
 };
 
-static uint32_t add_slot(struct tsm_borders *b, int64_t t)
+static uint32_t add_slot(struct tsm_interval_bounds *b, int64_t t)
 {
     TSM_GROW(b->times, b->nslots + 1, b->capslots);
     b->times[b->nslots] = t;
@@ -93,7 +93,7 @@ static uint32_t add_slot(struct tsm_borders *b, int64_t t)
 
 static uint32_t slot_at(struct maker *k, int64_t t)
 {
-    struct tsm_borders *b = k->b;
+    struct tsm_interval_bounds *b = k->b;
     if (k->c->nparts == 0)
         return b->nslots && b->times[b->nslots - 1] == k->window.start
                    ? (uint32_t)b->nslots - 1
@@ -116,7 +116,7 @@ static uint32_t slot_at(struct maker *k, int64_t t)
  * a month, say, can hold whole blocks. */
 static int64_t add_piece(struct maker *k, int64_t t, bool passes)
 {
-    struct tsm_borders *b = k->b;
+    struct tsm_interval_bounds *b = k->b;
     if (t >= k->window.end)
         k->window = tsm_window_at(k->c, t);
     struct tsm_time_piece piece = {k->window.end, slot_at(k, t), passes};
@@ -132,8 +132,8 @@ static int64_t add_piece(struct maker *k, int64_t t, bool passes)
     return piece.end;
 }
 
-int tsm_borders_make(struct tsm_borders *b, const struct tsm_run *r, int64_t tmin, int64_t tmax,
-                     struct tsm_err *err)
+int tsm_interval_bounds_make(struct tsm_interval_bounds *b, const struct tsm_run *r, int64_t tmin,
+                             int64_t tmax, struct tsm_err *err)
 {
     struct maker k = {.b = b, .c = r->c, .window = tsm_window_at(r->c, tmin)};
     struct tsm_program_space *space = tsm_program_space_new();
@@ -155,14 +155,14 @@ int tsm_borders_make(struct tsm_borders *b, const struct tsm_run *r, int64_t tmi
     return code;
 }
 
-void tsm_borders_release(struct tsm_borders *b)
+void tsm_interval_bounds_release(struct tsm_interval_bounds *b)
 {
     tsm_free(b->pieces);
     tsm_free(b->times);
-    *b = (struct tsm_borders){0};
+    *b = (struct tsm_interval_bounds){0};
 }
 
-size_t tsm_borders_find(const struct tsm_borders *b, int64_t t)
+size_t tsm_interval_bounds_find(const struct tsm_interval_bounds *b, int64_t t)
 {
     size_t from = t < b->start ? b->n : 0, to = b->n;
     while (from < to) {

@@ -1,13 +1,13 @@
-/* query/context/row_reader.h: reads a small result, such as that of a SHOW, row by row. */
-#ifndef TSM_QUERY_ROW_READER_H
-#define TSM_QUERY_ROW_READER_H
+/* query/context/row_sink.h: reads a small result, such as that of a SHOW, row by row. */
+#ifndef TSM_QUERY_ROW_SINK_H
+#define TSM_QUERY_ROW_SINK_H
 
 #include "query/context/sink.h"
 
 typedef void tsm_row_fn(void *ctx, const struct tsm_series_head *head,
                         const struct tsm_cells *columns, size_t row);
 
-struct tsm_row_reader {
+struct tsm_row_sink {
     struct tsm_sink sink; /* first */
     unsigned statements;  /* that have begun */
     const struct tsm_series_head *head;
@@ -16,6 +16,6 @@ struct tsm_row_reader {
 };
 
 /* Its sink calls take() for each row. The function that runs the query reports a failed statement. */
-struct tsm_row_reader tsm_row_reader(tsm_row_fn *take, void *ctx);
+struct tsm_row_sink tsm_row_sink(tsm_row_fn *take, void *ctx);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * sys/litter.h: files that only seem to belong to a folder. tsm_fs_list() leaves them out, and they
+ * sys/ignored_files.h: files that only seem to belong to a folder. tsm_fs_list() leaves them out, and they
  * go with their folder.
  *
  * - A remnant is a removed file that is still open or mapped. NFS, SMB and libfuse keep it under a
@@ -8,12 +8,12 @@
  *
  * A folder is never litter, as a database may have any name.
  */
-#ifndef TSM_SYS_LITTER_H
-#define TSM_SYS_LITTER_H
+#ifndef TSM_SYS_IGNORED_FILES_H
+#define TSM_SYS_IGNORED_FILES_H
 
 #include "sys/fs.h"
 
-bool tsm_fs_is_litter(const struct tsm_fs *fs, const char *folder, const char *name);
+bool tsm_fs_is_ignored(const struct tsm_fs *fs, const char *folder, const char *name);
 /* As unlink. Where a file in use cannot be removed, it is renamed and becomes a remnant. */
 int tsm_fs_unlink(const struct tsm_fs *fs, const char *path);
 /* As rmdir, also for a folder with litter. -EINPROGRESS: it has nothing else, but some of that

@@ -1,5 +1,5 @@
-/* sys/litter.c: the names of litter, and removing files and folders that are in use. */
-#include "sys/litter.h"
+/* sys/ignored_files.c: the names of litter, and removing files and folders that are in use. */
+#include "sys/ignored_files.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -46,7 +46,7 @@ static bool is_gone(const struct tsm_fs *fs, const char *path)
     return fd == -ENOENT;
 }
 
-bool tsm_fs_is_litter(const struct tsm_fs *fs, const char *folder, const char *name)
+bool tsm_fs_is_ignored(const struct tsm_fs *fs, const char *folder, const char *name)
 {
     struct tsm_fs_stat st;
     if (!has_remnant_name(name) && !has_desktop_name(name))
@@ -88,7 +88,7 @@ static bool visit_all(const struct tsm_fs *fs, const char *folder, visit_fn *vis
 static bool remove_remnant(const struct tsm_fs *fs, const char *folder, const char *name,
                            const char *path)
 {
-    if (has_remnant_name(name) && tsm_fs_is_litter(fs, folder, name))
+    if (has_remnant_name(name) && tsm_fs_is_ignored(fs, folder, name))
         (void)fs->unlink(fs->ctx, path);
     return true;
 }
@@ -101,7 +101,7 @@ void tsm_fs_remove_remnants(const struct tsm_fs *fs, const char *folder)
 static bool remove_litter(const struct tsm_fs *fs, const char *folder, const char *name,
                           const char *path)
 {
-    if (!tsm_fs_is_litter(fs, folder, name))
+    if (!tsm_fs_is_ignored(fs, folder, name))
         return is_gone(fs, path);
     (void)fs->unlink(fs->ctx, path);
     return true;

@@ -1,5 +1,5 @@
-/* query/change/delete_slip.c: looks at both sides of each comparison. */
-#include "query/change/delete_slip.h"
+/* query/change/delete_typos.c: looks at both sides of each comparison. */
+#include "query/change/delete_typos.h"
 
 #include "base/similar.h"
 #include "query/expr/reduce.h"
@@ -7,7 +7,7 @@
 #include "base/banned.h"
 
 struct search {
-    const struct tsm_slip_schema *schema; /* NULL: only sets `suspect` */
+    const struct tsm_typo_schema *schema; /* NULL: only sets `suspect` */
     bool suspect;
     struct tsm_name_set checked; /* unknown names */
     struct tsm_arena arena;
@@ -194,14 +194,14 @@ static void run(struct search *s, const struct tsm_expr *condition)
     tsm_arena_release(&s->arena);
 }
 
-bool tsm_delete_may_slip(const struct tsm_expr *condition)
+bool tsm_delete_may_have_typo(const struct tsm_expr *condition)
 {
     struct search s = {0};
     run(&s, condition);
     return s.suspect;
 }
 
-int tsm_delete_check_slips(const struct tsm_expr *condition, const struct tsm_slip_schema *schema,
+int tsm_delete_check_typos(const struct tsm_expr *condition, const struct tsm_typo_schema *schema,
                            struct tsm_err *err)
 {
     struct search s = {.schema = schema, .err = err};

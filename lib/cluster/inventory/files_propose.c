@@ -1,5 +1,5 @@
 /*
- * cluster/inventory/files_tell.c: the leader proposes the next list of each shard that has changed.
+ * cluster/inventory/files_propose.c: the leader proposes the next list of each shard that has changed.
  *
  * That is its own result only if it descends from the last list, and is intact. Otherwise it asks
  * the voters for theirs. A list is always the whole set of one member.
@@ -222,7 +222,7 @@ static int propose_lists(struct tsm_files *f, struct tsm_buf *body)
     return tsm_node_propose(f->node, bytes, len, NULL);
 }
 
-bool tsm_files_tell(struct tsm_files *f, const struct tsm_files_cut *cut)
+bool tsm_files_propose_lists(struct tsm_files *f, const struct tsm_files_cut *cut)
 {
     struct tsm_buf body = {0};
     struct tsm_files_item *item;
