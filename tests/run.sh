@@ -3,9 +3,9 @@
 # the names; the default is all. Wall and CPU time of each program go to $BUILD/times.txt.
 # Each program speaks TAP. One that dies, gives fewer results than it planned, or skips without a
 # reason counts as failed. The reports of those that failed are repeated in short at the end. The
-# last line is "N passed, N failed, N skipped". A sanitizer's report is a failure too, also if it
-# comes from a process whose exit status the test ignores. So tests add to ASAN_OPTIONS, and never
-# replace it.
+# last line is "N passed, N failed, N skipped". A sanitizer's report or a failed TSM_ASSERT is a
+# failure too, also if it comes from a process whose exit status the test ignores. So tests add to
+# ASAN_OPTIONS, and never replace it.
 # Environment: BUILD (absolute), SANITIZER, LINT (not empty: lint is among all), TEST_JOBS (a fixed
 # number of programs at a time), EMULATOR (a program that runs the unit tests), TEST_SKIPS (a file
 # like tests/skips.txt: a skip that it does not list fails).
@@ -83,12 +83,16 @@ run() {
         # Beside AddressSanitizer, gcc's runtime writes only the summary to the file.
         export UBSAN_OPTIONS=${UBSAN_OPTIONS-}:print_summary=1:report_error_type=1:log_path=$log.report
     fi
+    export TSM_TEST_ASSERTIONS=$log.assertions
     { time start "$1" >"$log.out" 2>"$log.err" </dev/null; } 2>"$log.time"
     status=$?
     for report in "$log".report.*; do
         grep -qs '^SUMMARY: ' "$report" || continue
         { echo "not ok - a sanitizer's report" && sed 's/^/# /' "$report"; } >>"$log.out"
     done
+    if [ -s "$log.assertions" ]; then
+        { echo "not ok - an assertion" && sed 's/^/# /' "$log.assertions"; } >>"$log.out"
+    fi
     # cmocka has no place for a reason, so its tests print "# skip REASON" before they skip.
     LC_ALL=C awk -v name="$1" -v file="${1%%:*}" -v status=$status -v counts="$work/counts" \
         -v times="$(tail -n 1 "$log.time")" -v list="${TEST_SKIPS-}" '
