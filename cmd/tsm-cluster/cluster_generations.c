@@ -1,4 +1,4 @@
-/* tsm-cluster/cluster_generations.c: runs a backup as a plain renewal, or as a new generation. */
+/* tsm-cluster/cluster_generations.c: updates a backup in place, or adds a dated generation. */
 #include "backup/generations.h"
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"

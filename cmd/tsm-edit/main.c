@@ -96,7 +96,7 @@ static void alert(void *ctx, const char *text)
     tsm_complain(&program, "%s", text);
 }
 
-static void tell(void *ctx, const char *text)
+static void print_notice(void *ctx, const char *text)
 {
     if (!common.quiet)
         alert(ctx, text);
@@ -266,7 +266,8 @@ static int print_plan(const struct tsm_edit_result *r, struct tsm_err *err)
     char size[TSM_AMOUNT_MAX];
     tsm_amount(size, (double)r->saved_bytes);
     if (r->saved_bytes)
-        tell(NULL, tsm_arena_printf(&common.texts, "the saved file would take about %sB", size));
+        print_notice(NULL,
+                     tsm_arena_printf(&common.texts, "the saved file would take about %sB", size));
     return rc;
 }
 
@@ -303,7 +304,7 @@ static int report(struct tsm_edit_result *r)
         return TSM_EXIT_OK;
     add_counts(&text, is_undo() ? "restored " : "edited ", r);
     tsm_buf_puts(&text, r->overwritten || r->expired ? ", except for:" : "");
-    tell(NULL, tsm_buf_cstr(&text));
+    print_notice(NULL, tsm_buf_cstr(&text));
     tsm_buf_release(&text);
     warn(r->overwritten, "left alone that somebody else has changed or deleted meanwhile");
     warn(settings.skip_expired && common.quiet ? 0 : r->expired, "left alone as expired");
@@ -313,7 +314,7 @@ static int report(struct tsm_edit_result *r)
                    "succeeded since the edit began, repeat it");
     warn(r->revived, "restored that somebody had deleted or moved");
     if (is_undo() && (r->overwritten || r->revived))
-        tell(NULL, "if a later edit did that, undo it, and then repeat this undo");
+        print_notice(NULL, "if a later edit did that, undo it, and then repeat this undo");
     return r->overwritten || (r->expired && !settings.skip_expired) ? TSM_EXIT_REJECTED
                                                                     : TSM_EXIT_OK;
 }
@@ -351,7 +352,7 @@ int main(int argc, char **argv)
         common.data = tsm_foreign_follow(&program, common.data);
         tsm_foreign_refuse(&program, common.data);
     }
-    settings.tell = tell;
+    settings.tell = print_notice;
     settings.warn = alert;
     settings.progress = show_progress;
     tsm_progress_start(&progress, program.name);

@@ -1,4 +1,5 @@
-/* tsm-inspect/ddl.c: stands apart, as the store and InfluxQL each have a struct tsm_source. */
+/* tsm-inspect/ddl.c: prints CREATE statements. The file is separate because the headers of the
+ * storage engine and of InfluxQL each define a struct tsm_source. */
 #include "tsm-inspect/ddl.h"
 
 #include <inttypes.h>

@@ -7,14 +7,14 @@
 #include "tsm-inspect/server_copy.h"
 
 struct tsm_operand {
-    const char *name; /* without a password */
+    const char *name; /* the path or URL, without a password */
     struct tsm_client *client;
     struct tsm_server_copy copy;
     struct tsm_cluster_backup cluster;
-    struct tsm_manifest folder;     /* only its catalog is used */
-    const struct tsm_meta *catalog; /* NULL: it has none that can be read */
-    bool may_be_empty;              /* set by the caller: -b and -p need not match */
-    bool current;                   /* set by the caller: it must have all acknowledged points */
+    struct tsm_manifest folder;     /* the last folder's manifest; only its catalog is used */
+    const struct tsm_meta *catalog; /* NULL if the operand has no readable catalog */
+    bool may_be_empty;              /* input: -b and -p need not match any shard */
+    bool current;                   /* input: the operand must have all acknowledged points */
 };
 
 /* Adds the operand's shards to s. They can be opened
@@ -22,7 +22,7 @@ struct tsm_operand {
 int tsm_operand_open(struct tsm_inspect *in, const char *text, struct tsm_operand *o,
                      struct tsm_sources *s, struct tsm_err *err);
 void tsm_operand_close(struct tsm_operand *o);
-/* Runs before any output: refuses a mixture of policies, and notes the tags of the shards. */
+/* Refuses a mixture of retention policies, and records the shards' tags. Call it before output. */
 int tsm_operand_check(struct tsm_inspect *in, const struct tsm_sources *s, struct tsm_err *err);
 /* Opens a shard with only the selected keys. The caller closes it, also after an error. */
 int tsm_operand_shard(struct tsm_inspect *in, const struct tsm_shard_source *s,

@@ -1,7 +1,5 @@
-/*
- * tsm-inspect/spares.c: the inventory decides which bytes are right, so no manifest is needed, and
- * a file may have had another name when it was backed up.
- */
+/* tsm-inspect/spares.c: searches a backup for copies of damaged files. The inventory identifies the
+ * right bytes, so no manifest is needed, and a copy may have another name. */
 #include "tsm-inspect/spares.h"
 
 #include <stdlib.h>
@@ -268,8 +266,8 @@ static int choose(struct tsm_spare_files *s, const struct tsm_manifest *m,
     return rc;
 }
 
-/* Tombstones only grow, so the longest of the shorter ones lack the fewest deletes. They must belong
- * to the identical data file: those of another one would delete the wrong points. */
+/* Tombstones only grow, so the longest of the shorter ones lack the fewest deletes. They must
+ * belong to the identical data file: those of another one would delete the wrong points. */
 static int choose_older(struct tsm_spare_files *s, struct tsm_manifest *m,
                         const struct tsm_repair_wish *w, struct tsm_err *err)
 {

@@ -9,16 +9,16 @@ struct tsm_spare_files {
     const char *from, *pool;
     struct tsm_content content;
     struct tsm_cluster_backup cluster;
-    struct tsm_manifest objects; /* of a pool */
+    struct tsm_manifest objects; /* the backup's files, if the backup is in a pool */
     bool is_pool;
     struct tsm_lock lock;
 };
 
-/* from: a backup folder, a copy of a data directory, the backup of a cluster, or a pool. pool: the
- * URL of the pool with the evicted files, or NULL. Close s also after an error. */
+/* Opens `from`: a backup folder, a copy of a data directory, a cluster's backup, or a pool. `pool`
+ * is the URL of the pool with the evicted files, or NULL. Close s also after an error. */
 int tsm_spare_files_open(struct tsm_spare_files *s, const struct tsm_fs *fs, const char *from,
                          bool is_pool, const char *pool, struct tsm_err *err);
-/* For struct tsm_repair. */
+/* Copies the file that w requests to w->to, if set. Returns TSM_ENOTFOUND if no copy is intact. */
 int tsm_spare_files_find(void *spares, struct tsm_repair_wish *w, struct tsm_err *err);
 void tsm_spare_files_close(struct tsm_spare_files *s); /* accepts a zeroed struct */
 

@@ -1,4 +1,4 @@
-/* tsm-query/policy.c: parses the query, and prints it again. */
+/* tsm-query/policy.c: parses a query, adds the retention policy, and prints the query again. */
 #include "tsm-query/policy.h"
 
 #include <strings.h>

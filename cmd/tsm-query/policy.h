@@ -7,8 +7,8 @@
 
 #include "cli/asker.h"
 
-/* Gives the asker's policy, if it has one, to the sources that name none. If that changes the
- * query, *text then points into `room`. */
+/* Adds the policy a->options.rp, if set, to the sources of DELETE and DROP FIELD that name none. If
+ * the query changes, *text then points into the buffer `room`. */
 int tsm_policy_limit(const struct tsm_asker *a, struct tsm_str *text, struct tsm_buf *room,
                      struct tsm_err *err);
 

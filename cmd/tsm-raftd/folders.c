@@ -1,4 +1,4 @@
-/* tsm-raftd/folders.c: chooses the data directory for three folders, and ties them to it. */
+/* tsm-raftd/folders.c: chooses the data directory for meta, data and wal, and links them to it. */
 #include "folders.h"
 
 #include <errno.h>

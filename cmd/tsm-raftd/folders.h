@@ -1,4 +1,4 @@
-/* tsm-raftd/folders.h: --meta-dir, --data-dir and --wal-dir. See store/disk/home.h. */
+/* tsm-raftd/folders.h: implements --meta-dir, --data-dir and --wal-dir. See store/disk/home.h. */
 #ifndef RAFTD_FOLDERS_H
 #define RAFTD_FOLDERS_H
 
@@ -6,19 +6,21 @@
 #include "store/disk/home.h"
 
 struct folders {
-    const char *given[TSM_HOME_PARTS]; /* NULL or empty: the one in dir */
-    const char *dir;                   /* of -d */
+    const char *given[TSM_HOME_PARTS]; /* the options' paths; NULL or empty means below dir */
+    const char *dir;                   /* the value of -d */
     bool dir_is_default;
 
-    const char *home, *paths[TSM_HOME_PARTS], *parent; /* resolved; the parent is that of meta */
+    /* These are the resolved paths of the data directory, the three folders and meta's parent. */
+    const char *home, *paths[TSM_HOME_PARTS], *parent;
     struct tsm_lock notes[TSM_HOME_PARTS];
     struct tsm_arena texts;
 };
 
 bool folders_are_given(const struct folders *f);
-/* Finds the home, and changes nothing. TSM_EUSAGE: these folders cannot be served. */
+/* Sets f->home and f->paths, and writes nothing. Returns TSM_EUSAGE for an unusable layout. */
 int folders_choose(struct folders *f, struct tsm_err *err);
-/* Makes the folders, the links and the notes, and keeps other daemons out until the release. */
+/* Creates the folders, the data directory's links to them, and a file in each that points back.
+ * Locks on these files keep other daemons out until folders_release(). */
 int folders_claim(struct folders *f, const struct tsm_program *p, struct tsm_err *err);
 void folders_release(struct folders *f);
 

@@ -1,8 +1,6 @@
-/*
- * tsm-raftd/listener_options.c: there is a listener for each address. Most other options have one
- * value for all of them, or one for each, in the same order. A variable of the environment cannot
- * be repeated, so commas also separate values; but a name may have some if there is one listener.
- */
+/* tsm-raftd/listener_options.c: makes one listener for each address. Most other options have one
+ * value for all listeners, or one for each, in order. As environment variables cannot be repeated,
+ * commas also separate values; with a single listener, a name may contain commas. */
 #include "listener_options.h"
 
 #include <string.h>

@@ -4,15 +4,15 @@
 
 #include "net/inlet/listeners.h"
 
-/* The texts are of the kind TSM_OPT_SEVERAL. */
+/* Each string holds the values of a repeatable option (TSM_OPT_SEVERAL), one per line. */
 struct listener_options {
     const char *bind, *database, *rp;
-    const char *precision; /* for UDP; the rest is for Graphite */
+    const char *precision; /* only for UDP; the members below are only for Graphite */
     const char *protocol, *separator, *tags, *templates;
     uint64_t max_connections;
 };
 
-/* Sets the listeners of out. Returns what is wrong, or NULL. All that is made is in the arena. */
+/* Fills out->listeners. Returns an error message, or NULL. All results are in the arena. */
 const char *listener_options_read(const struct listener_options *udp,
                                   const struct listener_options *graphite, struct tsm_arena *a,
                                   struct tsm_listeners_options *out);

@@ -28,25 +28,26 @@ struct values {
     struct listener_options udp, graphite;
 };
 
-extern struct values opt; /* only the main thread may use it: a reload changes it */
+/* The current options; only for the main thread, as a reload changes them. */
+extern struct values opt;
 extern const struct tsm_program program;
 
-/* Fills opt, or exits with a usage error. True: a small machine has lowered the memory defaults. */
+/* Fills opt, or exits with a usage error. Returns true if memory defaults were lowered to fit. */
 bool options_read(int argc, char **argv);
 
-/* Whether the user has set an option, in any way. */
+/* Returns true if the option was set by an argument, the environment or a configuration file. */
 bool options_has(const char *name);
-/* --memory, without what a large machine has added to its default. */
+/* Returns --memory in bytes, without the increase that its default gets on a large machine. */
 uint64_t options_base_memory(void);
 
-/* --print-config. Returns the exit status. */
+/* Prints the options as YAML, for --print-config. Returns the exit status. */
 int options_print(const struct folders *chosen);
 
-/* The caller adds take, certificate and ctx. */
+/* Returns the setup for reloads on SIGHUP. The caller sets `take`, `certificate` and `ctx`. */
 struct tsm_running options_for_reload(int argc, char **argv);
 
 struct folders options_folders(void);
-/* Puts dir in the place of -d, also at each reload. */
+/* Replaces the value of -d by dir, now and at each reload. */
 void options_use_dir(const char *dir);
 
 bool serves_tcp(void);

@@ -1,4 +1,4 @@
-/* tsm-raftd/start.c: opens the data directory for serving, and says why that takes time. */
+/* tsm-raftd/start.c: waits for the data directory's lock, and logs the progress of a slow start. */
 #include "start.h"
 
 #include "base/alloc.h"
@@ -11,18 +11,18 @@
 #include "base/banned.h"
 
 enum {
-    FIRST_WORD_SECONDS = 5,
-    NEXT_WORD_SECONDS = 20,
+    FIRST_REPORT_SECONDS = 5,
+    NEXT_REPORT_SECONDS = 20,
     LOCK_SECONDS = 10,
-    LOOK_MS = 10,
+    POLL_MS = 10,
     /* A lock that was just taken still has the name of its last holder, which may be a daemon. */
-    DAEMON_LOOKS = 10,
+    DAEMON_POLLS = 10,
 };
 
 struct start {
     const struct tsm_program *program;
     const struct tsm_data_node_options *opt;
-    struct tsm_job herald;
+    struct tsm_job reporter;
     char *lock_path;
     struct tsm_lock reservation;
     int64_t deadline;
@@ -30,11 +30,12 @@ struct start {
 };
 
 /* Tells that a start takes its time: a person, and systemd, which would give up otherwise. */
-static void *tell_of_log(void *start)
+static void *report_replay(void *start)
 {
     struct start *s = start;
     int64_t began = tsm_monotonic();
-    for (int n = FIRST_WORD_SECONDS; tsm_job_wait(&s->herald, n * TSM_SEC); n = NEXT_WORD_SECONDS) {
+    for (int n = FIRST_REPORT_SECONDS; tsm_job_wait(&s->reporter, n * TSM_SEC);
+         n = NEXT_REPORT_SECONDS) {
         if (!s->program->common->quiet)
             tsm_running_say(s->program, "%s: still reading the log after %lld s; requests wait",
                             s->opt->dir, (long long)((tsm_monotonic() - began) / TSM_SEC));
@@ -45,9 +46,9 @@ static void *tell_of_log(void *start)
 
 static int try_open(struct start *s, struct tsm_data_node **node, struct tsm_err *err)
 {
-    (void)tsm_job_start(&s->herald, tell_of_log, s, NULL); /* the start goes on without */
+    (void)tsm_job_start(&s->reporter, report_replay, s, NULL); /* the start goes on without */
     int rc = tsm_data_node_open(s->opt, node, err);
-    tsm_job_stop(&s->herald);
+    tsm_job_stop(&s->reporter);
     return rc;
 }
 
@@ -75,8 +76,8 @@ static bool wait_for_tool(struct start *s, struct tsm_err *err)
     char holder[TSM_HOLDER_MAX];
     if (tsm_neighbour_check(s->opt->fs, s->opt->dir, NULL) != TSM_OK)
         return false;
-    for (int daemons = 0; daemons < DAEMON_LOOKS && tsm_monotonic() < s->deadline;) {
-        s->stopped = !tsm_running_pause(LOOK_MS * TSM_MSEC);
+    for (int daemons = 0; daemons < DAEMON_POLLS && tsm_monotonic() < s->deadline;) {
+        s->stopped = !tsm_running_pause(POLL_MS * TSM_MSEC);
         if (s->stopped)
             return false;
         if (!tsm_lock_is_held(s->opt->fs, s->lock_path, holder))

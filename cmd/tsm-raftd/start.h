@@ -1,12 +1,12 @@
-/* tsm-raftd/start.h: opens the data directory for serving, and says why that takes time. */
+/* tsm-raftd/start.h: opens the data directory for serving, and logs the cause of any delay. */
 #ifndef TSM_RAFTD_START_H
 #define TSM_RAFTD_START_H
 
 #include "cli/options.h"
 #include "cluster/data_node.h"
 
-/* tsm_data_node_open(), but waits some seconds for a tool that has the directory. TSM_OK with
- * *node NULL: SIGTERM or SIGINT has ended the wait. */
+/* Calls tsm_data_node_open(), and waits up to 10 seconds if a tool has locked the directory.
+ * Returns TSM_OK with *node NULL if SIGTERM or SIGINT has ended the wait. */
 int start_node(const struct tsm_program *p, const struct tsm_data_node_options *o,
                struct tsm_data_node **node, struct tsm_err *err);
 

@@ -1,4 +1,4 @@
-/* cli/config_print.c: values in the forms that cli/config.c reads back. */
+/* cli/config_print.c: prints option values in the syntax that cli/config.c parses. */
 #include "cli/config_print.h"
 
 #include <errno.h>

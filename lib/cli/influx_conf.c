@@ -1,4 +1,4 @@
-/* cli/influx_conf.c: influxd's rules for the file, the variables and their values. */
+/* cli/influx_conf.c: parses influxdb.conf and the INFLUXDB_* variables by influxd's rules. */
 #include "cli/influx_conf.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* cli/influx_keys.c: the table. docs/influxdb-conf.md describes it for users. */
+/* cli/influx_keys.c: lists the keys of influxdb.conf. docs/influxdb-conf.md describes them. */
 #include "cli/influx_keys.h"
 
 #include <ctype.h>

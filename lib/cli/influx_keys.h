@@ -1,4 +1,4 @@
-/* cli/influx_keys.h: the keys of influxdb.conf in InfluxDB 1.6 to 1.12, and what becomes of each. */
+/* cli/influx_keys.h: describes how tsm-raftd treats each key of influxdb.conf (1.6 to 1.12). */
 #ifndef TSM_CLI_INFLUX_KEYS_H
 #define TSM_CLI_INFLUX_KEYS_H
 
@@ -10,20 +10,20 @@
 #define TSM_INFLUX_PREFIX "INFLUXDB_"
 
 enum tsm_influx_type {
-    TSM_INFLUX_ANY, /* the value is not looked at */
+    TSM_INFLUX_ANY, /* any value, which is not parsed */
     TSM_INFLUX_BOOL,
     TSM_INFLUX_INT,
     TSM_INFLUX_DURATION,
     TSM_INFLUX_TEXT,
-    TSM_INFLUX_LIST,  /* of texts */
-    TSM_INFLUX_TABLE, /* only its keys are kept; it has no variable */
+    TSM_INFLUX_LIST,  /* a list of strings */
+    TSM_INFLUX_TABLE, /* a TOML table; only its keys are kept, and no variable can set it */
 };
 
 enum tsm_influx_use {
-    TSM_INFLUX_TUNES, /* passes silently */
-    TSM_INFLUX_MAPS,  /* is the value of the option */
-    TSM_INFLUX_RULE,  /* depends on other keys: see cli/influx_options.c */
-    /* Unless it has its default, or its section is disabled: */
+    TSM_INFLUX_TUNES, /* the key only tunes influxd, and is ignored silently */
+    TSM_INFLUX_MAPS,  /* the key's value becomes the value of an option */
+    TSM_INFLUX_RULE,  /* the key's effect depends on other keys: see cli/influx_options.c */
+    /* In an enabled section, a non-default value causes a warning, or prevents the start. */
     TSM_INFLUX_WARNS,
     TSM_INFLUX_STOPS,
 };
@@ -32,21 +32,21 @@ struct tsm_influx_key {
     const char *name;
     enum tsm_influx_use use;
     enum tsm_influx_type type;
-    const char *initial; /* influxd's default, as a variable would give it */
-    const char *option;  /* of tsm-raftd; for TUNES the nearest one. May be NULL. */
-    const char *advice;  /* for WARNS and STOPS */
+    const char *initial; /* influxd's default, in the syntax of an environment variable */
+    const char *option;  /* the matching option of tsm-raftd (for TUNES the nearest), or NULL */
+    const char *advice;  /* the message for a key of the kind WARNS or STOPS */
 };
 
 struct tsm_influx_section {
-    const char *name; /* empty: the top of the file */
-    bool repeated;    /* as [[udp]] */
+    const char *name; /* empty for the keys before the first section header */
+    bool repeated;    /* true if the section may occur several times, as [[udp]] may */
     const struct tsm_influx_key *keys;
     size_t nkeys;
 };
 
-extern const struct tsm_influx_section tsm_influx_sections[]; /* up to one without a name */
+extern const struct tsm_influx_section tsm_influx_sections[]; /* the last entry's name is NULL */
 
-/* The variable of a key, as INFLUXDB_UDP_0_DATABASE. index: "" for none. */
+/* Returns a key's environment variable, such as INFLUXDB_UDP_0_DATABASE. `index` may be "". */
 const char *tsm_influx_variable(const struct tsm_influx_section *s, const char *index,
                                 const char *key, struct tsm_arena *a);
 

@@ -1,13 +1,13 @@
-/* cli/influx_options.h: InfluxDB's settings as the lowest layer of tsm-raftd's options. */
+/* cli/influx_options.h: applies InfluxDB's settings to the unset options of tsm-raftd. */
 #ifndef TSM_CLI_INFLUX_OPTIONS_H
 #define TSM_CLI_INFLUX_OPTIONS_H
 
 #include "cli/influx_conf.h"
 #include "cli/options.h"
 
-/* Sets the options that nothing else has given; they do not point into c. Logs what does not carry
- * over. False: the program must not go on, and each reason is logged. A program that is not
- * `serving` gets only the folders, so listeners cannot stop it. */
+/* Sets each unset option to a copy of its setting in c, and logs unsupported settings. Returns
+ * false, after logging each reason, if the program must not start. Unless `serving` is true, only
+ * the folders are applied, so that the settings of listeners cannot prevent the start. */
 bool tsm_influx_options_set(const struct tsm_program *p, struct tsm_influx_conf *c, bool serving);
 
 #endif

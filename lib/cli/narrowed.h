@@ -1,4 +1,4 @@
-/* cli/narrowed.h: says when the environment keeps a command from a part of the data. */
+/* cli/narrowed.h: warns when environment variables limit a command to a part of the data. */
 #ifndef TSM_CLI_NARROWED_H
 #define TSM_CLI_NARROWED_H
 

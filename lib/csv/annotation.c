@@ -1,5 +1,5 @@
 /*
- * csv/annotation.c: what InfluxDB 2's annotations say about the columns.
+ * csv/annotation.c: parses InfluxDB 2's annotations of columns.
  *
  * An annotation has a cell for each column. In answers of Flux the first column has only the
  * annotations' names. In files for `influx write` a space may follow the name:

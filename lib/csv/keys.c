@@ -1,10 +1,7 @@
-/*
- * csv/keys.c: finds the columns that tell the rows of one time apart.
- *
- * All columns that might name a series are taken first. Then each is given up, the least likely
- * first, if the rows stay apart without it. So host and disk win over a message that differs in
- * every row, and a constant status is never chosen.
- */
+/* csv/keys.c: finds the columns that distinguish rows with the same time. The search starts with
+ * all columns that might name a series. Then it drops each, the least likely first, if the rows
+ * stay distinct without it. So host and disk win over a message that differs in every row, and a
+ * constant status is never chosen. */
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "base/time.h"
@@ -380,7 +377,7 @@ static size_t other_time(struct grid *g)
     return TSM_CSV_NO_COLUMN;
 }
 
-static void judge(struct grid *g, struct tsm_csv_keys *keys)
+static void classify_keys(struct grid *g, struct tsm_csv_keys *keys)
 {
     const struct clashes all = count_clashes(g, NULL);
     keys->line = all.line;
@@ -422,7 +419,7 @@ void tsm_csv_find_keys(const struct tsm_csv *csv, struct tsm_csv_table *t, struc
         classify(&g, &g.fields[i]);
     tsm_sort(g.fields, g.nfields, sizeof *g.fields, compare_fields);
     keys->lines = g.nrows ? g.rows[g.nrows - 1].line : 0;
-    judge(&g, keys);
+    classify_keys(&g, keys);
     tsm_free(g.values);
     tsm_free(g.groups);
     tsm_free(g.cells);

@@ -1,7 +1,6 @@
-/*
- * csv/odd.c: lines below the header that are no full rows: short and long rows, totals, comments
- * and footers. A producer's habit is followed. What may as well be damage is rejected.
- */
+/* csv/odd.c: classifies irregular lines below the header: short and long rows, totals, comments and
+ * footers. An irregularity is accepted if it is a convention of the program that wrote the file. A
+ * line that could also result from damage is rejected. */
 #include <inttypes.h>
 
 #include "base/alloc.h"
@@ -78,8 +77,8 @@ static enum tsm_csv_odd line_kind(const struct tsm_csv_table *t, size_t column, 
 }
 
 /* Counts the cells: all, and up to the last value. A row is TSM_CSV_UNTIMED or above. */
-static enum tsm_csv_odd size_up(const struct tsm_csv_table *t, struct tsm_str record, size_t *n,
-                                size_t *filled)
+static enum tsm_csv_odd measure_line(const struct tsm_csv_table *t, struct tsm_str record,
+                                     size_t *n, size_t *filled)
 {
     struct tsm_arena arena = {0};
     const struct tsm_str *cells = tsm_csv_split_all(&t->shape, record, true, &arena, n);
@@ -100,7 +99,7 @@ static bool row_follows(const struct tsm_csv_table *t, struct tsm_str rest)
 {
     for (size_t i = 0, n, filled; i < NEAR && rest.n; i++) {
         uint32_t lines;
-        if (size_up(t, tsm_csv_take_record(&t->shape, &rest, &lines), &n, &filled) >=
+        if (measure_line(t, tsm_csv_take_record(&t->shape, &rest, &lines), &n, &filled) >=
             TSM_CSV_UNTIMED)
             return true;
     }
@@ -151,7 +150,7 @@ static void measure_row(const struct tsm_csv_table *t, struct tsm_str record, bo
                         struct widths *w)
 {
     size_t n, filled;
-    enum tsm_csv_odd kind = size_up(t, record, &n, &filled);
+    enum tsm_csv_odd kind = measure_line(t, record, &n, &filled);
     w->over = w->over || (n >= 2 && n != t->width && is_further_header(t, record));
     w->prose |= kind == TSM_CSV_FOOTER;
     if (kind < TSM_CSV_UNTIMED)

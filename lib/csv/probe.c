@@ -1,8 +1,6 @@
-/*
- * csv/probe.c: looks at a file behind its sample. If it is sorted by series, the sample may have
- * only the first of them. The cost is bounded: a large file is read in windows that are spread over
- * it.
- */
+/* csv/probe.c: reads rows beyond the sample, because the sample of a file that is sorted by series
+ * may contain only the first series. To bound the cost, a large file is read in windows that are
+ * spread over it. */
 #include <errno.h>
 #include <unistd.h>
 

@@ -1,4 +1,4 @@
-/* csv/series.c: what becomes of rows with the same series and time, in the sample and later. */
+/* csv/series.c: handles rows with the same series and time, in the sample and after it. */
 #include "csv/series.h"
 
 #include <inttypes.h>

@@ -13,7 +13,7 @@
 
 #include "csv/table.h"
 
-enum { TSM_CSV_RARE = 50 }; /* at most one row in so many repeats a time "now and then" */
+enum { TSM_CSV_RARE = 50 }; /* repeated times count as rare in at most one of this many rows */
 
 static inline bool tsm_csv_lacks_time(const struct tsm_csv_table *t)
 {
@@ -25,42 +25,44 @@ static inline bool tsm_csv_lacks_time(const struct tsm_csv_table *t)
 enum tsm_csv_content { TSM_CSV_LABELS, TSM_CSV_WHOLE, TSM_CSV_FRACTIONS, TSM_CSV_TIMES };
 
 struct tsm_csv_keys {
-    /* NO_CLASH; the columns are surely tags; they are a proposal; rows clash in spite of them. */
+    /* The verdict says that no rows overwrite each other (NO_CLASH), or that `columns` are surely
+     * tags (SURE), are possible tags (PROPOSED), or fail to keep all rows distinct (TOO_FEW). */
     enum { TSM_CSV_NO_CLASH, TSM_CSV_SURE, TSM_CSV_PROPOSED, TSM_CSV_TOO_FEW } verdict;
-    bool *columns;    /* in the table's arena */
-    size_t time;      /* a column that would do as the time, or TSM_CSV_NO_COLUMN */
-    const char *zone; /* one that explains the clashes that the columns leave, or NULL */
-    uint32_t line;    /* of the first row that clashes, in the sample */
-    uint32_t lines;   /* up to here all rows were compared */
-    uint64_t shared;  /* fields that rows have in common when they complete each other */
+    bool *columns;    /* true for each column chosen as a tag; in the table's arena */
+    size_t time;      /* another column that could be the time, or TSM_CSV_NO_COLUMN */
+    const char *zone; /* a zone whose clock change explains the remaining duplicates, or NULL */
+    uint32_t line;    /* the sample's line with the first row that overwrites another */
+    uint32_t lines;   /* the number of lines whose rows were all compared */
+    uint64_t shared;  /* a bit mask of the fields common to rows that form one point together */
 };
 
 void tsm_csv_find_keys(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                        struct tsm_csv_keys *keys);
-/* Of a cell without blanks around it that is not empty. Numbers are labels by the column's name. */
+/* Classifies a trimmed, non-empty cell. The column's name decides whether a number is a label. */
 enum tsm_csv_content tsm_csv_content(const struct tsm_csv_column *c, struct tsm_str cell);
-/* A hash of the series of the row, by the roles so far. */
+/* Returns a hash of the current row's series, using the columns that are tags so far. */
 uint64_t tsm_csv_series_of(const struct tsm_csv_scan *s);
-/* A zone in which the time of the row happens twice, if it has none and is read as UTC; or NULL. */
+/* For a time read as UTC for lack of a zone, returns a zone in which it occurs twice, or NULL. */
 const char *tsm_csv_repeating_zone(const struct tsm_csv_scan *s);
 
 /* ---- probe.c ---- */
 
-/* Unless the file seems to be in order of time, appends rows from behind the sample: of some times,
- * all that it finds. first, last: the times with which the sample begins and ends. */
+/* Appends the rows that it finds beyond the sample for a few timestamps, unless the file seems to
+ * be sorted by time. `first` and `last` are the times of the sample's first and last row. */
 int tsm_csv_probe(const struct tsm_csv *csv, const struct tsm_csv_table *t, int64_t first,
                   int64_t last, struct tsm_buf *rows, struct tsm_err *err);
 
 /* ---- series.c ---- */
 
-/* When all columns have a role: turns fields into tags. TSM_EUSAGE: an option is needed. */
+/* Turns fields into tags where rows would otherwise overwrite each other. All columns must have a
+ * role already. Returns TSM_EUSAGE if the user must decide by an option. */
 int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                         struct tsm_err *err);
-/* Counts or numbers a point that is not TSM_CSV_NEW. before NULL: it is unchecked. line: as for
- * tsm_csv_settle(). */
+/* Counts a possible duplicate point, or tags it with a number. `before` describes the earlier row,
+ * and is NULL if the point could not be checked. `line` is added to the point's line number. */
 void tsm_csv_settle_repeat(struct tsm_csv *csv, struct tsm_csv_part *part, size_t point,
                            const struct tsm_csv_seen *before, uint64_t line);
-/* Whether the clashes so far make the load fail. */
+/* Returns true if the rows that have overwritten different ones so far make the load fail. */
 bool tsm_csv_has_clashed(const struct tsm_csv *csv);
 void tsm_csv_tell_repeats(struct tsm_csv *csv);
 

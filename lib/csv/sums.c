@@ -1,7 +1,5 @@
-/*
- * csv/sums.c: finds a last row of totals that has a time. Only its numbers give it away. To be
- * passed over it must also replace another row: the first, or the one above it.
- */
+/* csv/sums.c: detects a last row of totals that has a time, and so can be recognized only by its
+ * numbers. The row is skipped only if it would also overwrite the first or the previous row. */
 #include <math.h>
 
 #include "csv/number.h"

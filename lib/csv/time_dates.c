@@ -1,9 +1,6 @@
-/*
- * csv/time_dates.c: decides the order of day, month and year, and the century of short years.
- *
- * An order has to make days of all dates. Of several, the right one puts the rows next to each
- * other: 23:00 is followed by the next day, not by the next month or year.
- */
+/* csv/time_dates.c: decides the order of day, month and year, and the century of short years. An
+ * order must make all dates valid. Among several such orders, the right one keeps adjacent rows
+ * closest in time: 23:00 is followed by the next day, not by the next month or year. */
 #include <stdlib.h>
 
 #include "base/time.h"
@@ -238,7 +235,7 @@ static int decide_century(struct tsm_csv_time_sample *s, const struct dates *d, 
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
-static struct dates look_at(const struct tsm_csv_time *how, struct tsm_csv_texts times)
+static struct dates scan_dates(const struct tsm_csv_time *how, struct tsm_csv_texts times)
 {
     struct tsm_csv_moment m, before = {0};
     struct dates d = {0};
@@ -258,7 +255,7 @@ static int check_named_months(const struct dates *d, struct tsm_csv_texts times,
     bool clocks = tsm_csv_time_form(d->example, NULL) == TSM_CSV_INSTANT;
     const struct tsm_csv_time other = {.format = clocks ? "%y-%b-%d %K" : "%y-%b-%d"};
     if (d->by[DMY].near || (!d->step && !d->by[DMY].inner_day) ||
-        2 * look_at(&other, times).by[YMD].near <= d->changes)
+        2 * scan_dates(&other, times).by[YMD].near <= d->changes)
         return TSM_OK;
     return tsm_err_set(err, TSM_EUSAGE,
                        "csv: the dates, as %.*s, do not tell whether the day or the year is first: "
@@ -270,7 +267,7 @@ int tsm_csv_decide_dates(struct tsm_csv_time_sample *s, struct tsm_csv_texts tim
                          struct tsm_err *err)
 {
     const struct tsm_csv_time *how = &s->t->times;
-    const struct dates d = look_at(how, times);
+    const struct dates d = scan_dates(how, times);
     int this_year = tsm_csv_this_year(s), rc = TSM_OK;
     if (d.n && !how->order)
         rc = decide_order(s, &d, this_year, err);

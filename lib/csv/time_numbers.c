@@ -12,7 +12,7 @@ struct numbers {
     bool fractions;
 };
 
-static struct numbers look_at(struct tsm_csv_texts texts)
+static struct numbers scan_numbers(struct tsm_csv_texts texts)
 {
     struct numbers w = {0};
     for (size_t i = 0; i < texts.n; i++) {
@@ -63,7 +63,7 @@ static const char *advice_on(const struct numbers *w, struct tsm_str name)
 
 const char *tsm_csv_guess_unit(struct tsm_csv_time_sample *s, size_t column)
 {
-    struct numbers w = look_at(tsm_csv_texts_of(s, column));
+    struct numbers w = scan_numbers(tsm_csv_texts_of(s, column));
     return advice_on(&w, s->t->columns[column].name);
 }
 
@@ -78,7 +78,7 @@ int tsm_csv_decide_unit(struct tsm_csv_time_sample *s, struct tsm_csv_texts time
                         struct tsm_err *err)
 {
     struct tsm_csv_table *t = s->t;
-    const struct numbers w = look_at(times);
+    const struct numbers w = scan_numbers(times);
     struct tsm_str name = t->columns[t->time].name;
     const char *advice = advice_on(&w, name), *format = NULL;
     bool promised = named && (s->csv->opt->nanoseconds || t->maker == TSM_CSV_FLUX);

@@ -1,9 +1,7 @@
-/*
- * csv/time_parts.c: times that need a format, or several columns.
- *
- * Formats are tried on the cells of the sample. Each reaches some level, as the day. A column whose
- * name and cells fit continues from there. The result is what --time and --time-format could say.
- */
+/* csv/time_parts.c: detects times that need a format, or span several columns. Formats are tried on
+ * the cells of the sample. Each reaches some precision, such as the day, and a column with a
+ * fitting name and cells adds the finer parts. --time and --time-format can express every
+ * result. */
 #include "base/num.h"
 #include "base/time.h"
 #include "csv/time_sample.h"

@@ -1,32 +1,30 @@
-/*
- * csv/time_sample.h: what the files share that decide about a table's times, in this order: the
- * columns, how their text is read, and its zone.
- */
+/* csv/time_sample.h: declares the steps that detect a table's times from a sample of its rows. They
+ * decide the time columns first, then the format, and then the time zone. */
 #ifndef TSM_CSV_TIME_SAMPLE_H
 #define TSM_CSV_TIME_SAMPLE_H
 
 #include "csv/table.h"
 
-/* What the first rows have in a column. */
+/* These statistics describe one column's cells in the first rows of the sample. */
 struct tsm_csv_candidate {
     size_t forms[TSM_CSV_TIME_FORMS];
     size_t filled, resembling, formatted, ranges, longest;
-    bool padded;                        /* some number is as 0930 */
-    bool repeats;                       /* it has the cell of the row before somewhere */
-    struct tsm_str first, second, last; /* that are not empty */
+    bool padded;                        /* true if some number has a leading zero, such as 0930 */
+    bool repeats;                       /* true if some cell equals the previous one */
+    struct tsm_str first, second, last; /* the first, second and last non-empty cell */
 };
 
 struct tsm_csv_time_sample {
     struct tsm_csv *csv;
     struct tsm_csv_table *t;
     struct tsm_str rows;
-    size_t nrows;                  /* of the first rows */
-    struct tsm_csv_candidate *all; /* for each column */
-    unsigned trials;               /* of formats */
+    size_t nrows;                  /* the number of rows that `all` describes */
+    struct tsm_csv_candidate *all; /* the statistics of each column */
+    unsigned trials;               /* the number of time formats tried so far */
     struct tsm_arena arena;
 };
 
-/* Texts of all rows of the sample that have one. They live in its arena. */
+/* The non-empty cells of one column of the sample. The sample's arena owns them. */
 struct tsm_csv_texts {
     struct tsm_str *text;
     size_t n;
@@ -40,44 +38,44 @@ static inline bool tsm_csv_mostly(const struct tsm_csv_candidate *c, size_t n)
 /* ---- time_sample.c ---- */
 
 void tsm_csv_look_at_columns(struct tsm_csv_time_sample *s);
-/* TSM_CSV_NO_COLUMN: the columns that were chosen for the time, joined. */
+/* Returns a column's non-empty cells; for TSM_CSV_NO_COLUMN, the joined time columns. */
 struct tsm_csv_texts tsm_csv_texts_of(struct tsm_csv_time_sample *s, size_t column);
-/* Whether the options, annotations or the measurement's tags have another use for the column. */
+/* Returns true if options, annotations or stored tags give the column a role other than time. */
 bool tsm_csv_is_taken(struct tsm_csv_time_sample *s, size_t column);
-/* Whether the measurement has other columns of the table already, but not this one. */
+/* Returns true if the stored measurement has other columns of the table, but not this one. */
 bool tsm_csv_was_left_out(const struct tsm_csv_time_sample *s, size_t column);
 bool tsm_csv_is_time_part(const struct tsm_csv_table *t, size_t column);
-/* Whether some word of the text is one of `words`, which are in lower case, between spaces. */
+/* Returns true if a word of the text is in `words`, a lower-case list separated by spaces. */
 bool tsm_csv_has_word(struct tsm_str text, const char *words);
-/* Whether all of them are, or are fillers, up to a bracket. */
+/* Returns true if the text, up to a bracket, has some of `words` and otherwise only `fillers`. */
 bool tsm_csv_has_only(struct tsm_str text, const char *words, const char *fillers);
-bool tsm_csv_is_local(struct tsm_str name); /* it says that its times are */
+bool tsm_csv_is_local(struct tsm_str name); /* true if a column's name indicates local time */
 int tsm_csv_this_year(const struct tsm_csv_time_sample *s);
-/* " --NAME VALUE" for a shell, in the arena. */
+/* Returns " --NAME VALUE", quoted for a shell and allocated in s->arena. */
 const char *tsm_csv_time_option(struct tsm_csv_time_sample *s, const char *name,
                                 struct tsm_str value);
 
 /* ---- time_parts.c ---- */
 
-/* Chooses a column that needs a format, such as years. False: there is none. */
+/* Chooses a time column that needs a format, such as years. Returns false if there is none. */
 bool tsm_csv_choose_by_format(struct tsm_csv_time_sample *s);
-/* Finds the format of t->time, if it needs one. Unless --time is given, adds the columns that
- * continue it. TSM_EUSAGE: the given ones make no time. */
+/* Finds the time column's format, if it needs one. Without --time, adds columns with finer parts of
+ * the time, such as the hour. Returns TSM_EUSAGE if the columns of --time form no time. */
 int tsm_csv_complete_time(struct tsm_csv_time_sample *s, struct tsm_err *err);
-/* Options that would read the column, though nothing proves them right; NULL: there are none. */
+/* Returns options to suggest that would read the column as times, or NULL. They are a guess. */
 const char *tsm_csv_guess_format(struct tsm_csv_time_sample *s, size_t column);
-/* The same for columns that are a time without its year. */
+/* Returns options to suggest for columns that form a time without a year, or NULL. */
 const char *tsm_csv_guess_parts(struct tsm_csv_time_sample *s);
 
-/* ---- time_dates.c, time_numbers.c, time_zone.c; TSM_EUSAGE: the sample leaves a doubt ---- */
+/* ---- time_dates.c, time_numbers.c, time_zone.c; an ambiguous sample gives TSM_EUSAGE ---- */
 
-/* The order of day, month and year, and the century. */
+/* Decides the order of day, month and year, and the century of two-digit years. */
 int tsm_csv_decide_dates(struct tsm_csv_time_sample *s, struct tsm_csv_texts times,
                          struct tsm_err *err);
-/* named: the options or the usual name say that it is the column. */
+/* Decides the unit of numeric times. `named` means an option or its name chose the time column. */
 int tsm_csv_decide_unit(struct tsm_csv_time_sample *s, struct tsm_csv_texts times, bool named,
                         struct tsm_err *err);
-/* Options that would read a column of numbers. */
+/* Returns options to suggest that would read a column of numbers as times. */
 const char *tsm_csv_guess_unit(struct tsm_csv_time_sample *s, size_t column);
 int tsm_csv_decide_zone(struct tsm_csv_time_sample *s, struct tsm_csv_texts times,
                         struct tsm_err *err);

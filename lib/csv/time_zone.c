@@ -1,9 +1,6 @@
-/*
- * csv/time_zone.c: finds the zone that a file states for times without an offset.
- *
- * The nearest statement wins: the name of a time's column or the unit below it, a column of zones,
- * the lines above the header. One that cannot be read, or only mentions a zone, is asked about.
- */
+/* csv/time_zone.c: finds the zone that a file states for times without an offset. In order of
+ * precedence, it uses the time column's name or the unit below it, a column of zones, and the lines
+ * above the header. If a zone is unreadable or only mentioned, the user is asked for an option. */
 #include <math.h>
 
 #include "base/num.h"
@@ -274,7 +271,8 @@ static bool meanings_agree(const struct tsm_csv_time_sample *s, struct tsm_csv_t
     return s->csv->complete && (m->first.rules || m->second.rules);
 }
 
-static int ask(struct tsm_csv_time_sample *s, const struct statement *found, struct tsm_err *err)
+static int require_zone_option(struct tsm_csv_time_sample *s, const struct statement *found,
+                               struct tsm_err *err)
 {
     const struct tsm_csv_meaning *m = &found->meaning;
     return tsm_err_set(
@@ -288,7 +286,7 @@ static int ask(struct tsm_csv_time_sample *s, const struct statement *found, str
         tsm_csv_time_option(s, "time-zone", tsm_str_of(m->second.name ? m->second.name : "UTC")));
 }
 
-static void tell_of_local_times(struct tsm_csv_time_sample *s)
+static void report_local_times(struct tsm_csv_time_sample *s)
 {
     const struct tsm_csv_table *t = s->t;
     struct tsm_str name = t->columns[t->nparts ? t->parts[t->nparts - 1] : t->time].name;
@@ -301,8 +299,8 @@ static void tell_of_local_times(struct tsm_csv_time_sample *s)
 }
 
 /* Whether some time needs a zone. *unclear: the first one names a zone that tells too little. */
-static bool look_at(const struct tsm_csv_time *how, struct tsm_csv_texts times, bool *clocks,
-                    struct statement *unclear)
+static bool scan_times(const struct tsm_csv_time *how, struct tsm_csv_texts times, bool *clocks,
+                       struct statement *unclear)
 {
     struct tsm_csv_moment m;
     bool open = false;
@@ -334,7 +332,7 @@ int tsm_csv_decide_zone(struct tsm_csv_time_sample *s, struct tsm_csv_texts time
     struct statement in_cell = {0};
     bool clocks = false;
     if (t->times.zone.name || t->zone_column != TSM_CSV_NO_COLUMN ||
-        !look_at(&t->times, times, &clocks, &in_cell))
+        !scan_times(&t->times, times, &clocks, &in_cell))
         return TSM_OK;
     struct statement found = at_columns(s);
     if (found.weight < STATED && clocks && !is_own_sheet(s)) {
@@ -352,9 +350,9 @@ int tsm_csv_decide_zone(struct tsm_csv_time_sample *s, struct tsm_csv_texts time
     if (found.weight == STATED && m->first.name && (!m->second.name || meanings_agree(s, times, m)))
         t->times.zone = m->first;
     else if (found.weight && clocks)
-        return ask(s, &found, err);
+        return require_zone_option(s, &found, err);
     else if (clocks)
-        tell_of_local_times(s);
+        report_local_times(s);
     if (!tsm_csv_zone_is_utc(&t->times.zone))
         tsm_csv_tell(s->csv, TSM_CSV_HINT, 0,
                      "the file has '%.*s', so its times are read with --time-zone %s",

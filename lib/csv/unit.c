@@ -1,4 +1,4 @@
-/* csv/unit.c: the usual units and their prefixes. */
+/* csv/unit.c: parses numbers with common units, and converts between unit prefixes. */
 #include "csv/unit.h"
 
 #include <math.h>

@@ -1,4 +1,4 @@
-/* csv/zone.c: offsets, abbreviations and long names of zones, and a cache of what texts mean. */
+/* csv/zone.c: parses offsets, abbreviations and names of time zones, and caches the results. */
 #include "csv/zone.h"
 
 #include <pthread.h>

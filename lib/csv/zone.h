@@ -12,8 +12,8 @@
 #include "base/zone.h"
 
 struct tsm_csv_zone {
-    const char *name;             /* as --time-zone takes it; NULL: nobody has named a zone */
-    const struct tsm_zone *rules; /* NULL: the offset holds all year */
+    const char *name;             /* the name in the syntax of --time-zone, or NULL if unset */
+    const struct tsm_zone *rules; /* the region's rules, or NULL if `offset` holds all year */
     int32_t offset;               /* seconds east of UTC */
 };
 
@@ -22,24 +22,24 @@ static inline bool tsm_csv_zone_is_utc(const struct tsm_csv_zone *z)
     return !z->rules && !z->offset;
 }
 
-/* What a text may mean. The second has a name only if there is a doubt. */
+/* The time zones that a text may mean. second.name is NULL unless the text is ambiguous. */
 struct tsm_csv_meaning {
     struct tsm_csv_zone first, second;
 };
 
-/* Owns the zones that were found. Any thread may use it. */
+/* This thread-safe cache owns the time zones that were parsed. */
 struct tsm_csv_zones;
 struct tsm_csv_zones *tsm_csv_zones_new(void);
 void tsm_csv_zones_free(struct tsm_csv_zones *zones); /* NULL is allowed */
 
-/* For a text that is known to be a zone. False: it is none that we know. */
+/* Parses a text that is expected to name a time zone. Returns false if the zone is unknown. */
 bool tsm_csv_zone_read(struct tsm_csv_zones *zones, struct tsm_str text, struct tsm_csv_meaning *m);
 /* Finds a zone among other words. Abbreviations count in capitals only, bare numbers not at all. */
 bool tsm_csv_zone_find(struct tsm_csv_zones *zones, struct tsm_str text, struct tsm_csv_meaning *m);
-/* For --time-zone, where names of the tz database come first. TSM_EUSAGE: unknown or ambiguous. */
+/* Parses --time-zone, preferring tz database names. Returns TSM_EUSAGE if unknown or ambiguous. */
 int tsm_csv_zone_option(struct tsm_csv_zones *zones, const char *text, struct tsm_csv_zone *zone,
                         struct tsm_err *err);
-/* The offset of an abbreviation that stands with one time. False: it has none, or several. */
+/* Gets the seconds east of UTC for a word such as CEST. Returns false if unknown or ambiguous. */
 bool tsm_csv_zone_abbreviation(struct tsm_str word, int32_t *offset);
 
 #endif

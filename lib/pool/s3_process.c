@@ -1,4 +1,4 @@
-/* pool/s3_process.c: one thread renews the keys. The others wait only if they have no valid ones. */
+/* pool/s3_process.c: renews S3 keys on one thread. Other threads wait only without valid keys. */
 #include "pool/s3_process.h"
 
 #include <err.h>

@@ -8,7 +8,7 @@
 
 struct tsm_s3_keys {
     char *key, *secret;
-    char *token; /* NULL: none */
+    char *token; /* the session token, or NULL */
 };
 
 /* A zeroed cache is empty. */

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A mapping that the handler knows. A fault anywhere else still kills the process. */
+/* A mapping registered with the SIGBUS handler. A fault anywhere else kills the process. */
 struct tsm_guarded_map {
     struct tsm_guarded_map *next, **link;
     const uint8_t *data;
@@ -23,7 +23,7 @@ struct tsm_guarded_map {
 void tsm_catch_bus_errors(void);
 struct tsm_guarded_map *tsm_watch_mapping(const uint8_t *data, size_t size, const char *path);
 void tsm_unwatch_mapping(struct tsm_guarded_map *w); /* NULL is allowed */
-/* Pages that have failed in this process. Loops check their mappings only when it has risen. */
+/* Returns the process's count of failed pages. Loops check their mappings only when it rises. */
 uint64_t tsm_bus_errors(void);
 
 #endif

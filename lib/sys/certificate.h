@@ -6,7 +6,7 @@
 
 #include "base/str.h"
 
-/* The earliest end among the certificates of a PEM text, in seconds since 1970. 0: it has none. */
+/* Returns the earliest expiry of the certificates in `pem`, in Unix seconds, or 0 without any. */
 uint64_t tsm_certificate_expiry(struct tsm_str pem);
 
 enum tsm_certificate_use { TSM_CERTIFICATE_RAFT, TSM_CERTIFICATE_HTTPS };

@@ -7,10 +7,11 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* The line is split into words by a shell's quoting rules, and nothing is expanded. The program
- * inherits the environment, but no descriptor, terminal or signal setting. Its process group is
- * killed after `seconds` (TSM_EBUSY), after 64 KiB of output, or when *stop is set (TSM_ESTOP; stop
- * may be NULL). Messages repeat neither the line nor the output, as both may hold secrets. */
+/* Runs a command line, and appends its stdout to `out`. The line is split by a shell's quoting
+ * rules, without expansion. The program inherits the environment, but no descriptor, terminal or
+ * signal setting. Its process group is killed after `seconds` (TSM_EBUSY), after 64 KiB of output,
+ * or when *stop is set (TSM_ESTOP; stop may be NULL). Messages repeat neither the line nor the
+ * output, as both may hold secrets. */
 int tsm_command_output(const char *line, int seconds, const atomic_bool *stop, struct tsm_buf *out,
                        struct tsm_err *err);
 

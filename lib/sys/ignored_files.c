@@ -1,4 +1,4 @@
-/* sys/ignored_files.c: the names of litter, and removing files and folders that are in use. */
+/* sys/ignored_files.c: recognizes ignored files, and removes files and folders that are in use. */
 #include "sys/ignored_files.h"
 
 #include <errno.h>
@@ -98,8 +98,8 @@ void tsm_fs_remove_remnants(const struct tsm_fs *fs, const char *folder)
     visit_all(fs, folder, remove_remnant);
 }
 
-static bool remove_litter(const struct tsm_fs *fs, const char *folder, const char *name,
-                          const char *path)
+static bool remove_ignored(const struct tsm_fs *fs, const char *folder, const char *name,
+                           const char *path)
 {
     if (!tsm_fs_is_ignored(fs, folder, name))
         return is_gone(fs, path);
@@ -116,11 +116,11 @@ static int remove_empty(const struct tsm_fs *fs, const char *path)
 int tsm_fs_rmdir(const struct tsm_fs *fs, const char *path)
 {
     int e = remove_empty(fs, path);
-    if (e != -ENOTEMPTY || !visit_all(fs, path, remove_litter))
+    if (e != -ENOTEMPTY || !visit_all(fs, path, remove_ignored))
         return e;
     e = remove_empty(fs, path);
     /* A real file may have come meanwhile. */
-    return e == -ENOTEMPTY && visit_all(fs, path, remove_litter) ? -EINPROGRESS : e;
+    return e == -ENOTEMPTY && visit_all(fs, path, remove_ignored) ? -EINPROGRESS : e;
 }
 
 int tsm_fs_unlink(const struct tsm_fs *fs, const char *path)

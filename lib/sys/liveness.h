@@ -12,12 +12,12 @@
 enum { TSM_PING_SECONDS = 5 }; /* a server that leaves /ping unanswered for so long is silent */
 
 enum tsm_ping {
-    TSM_PING_ANSWERED, /* also by closing the connection, as influxd does when it has too many */
+    TSM_PING_ANSWERED, /* the server responded, or closed the connection as a busy influxd does */
     TSM_PING_REFUSED,  /* no connection was made, as when the port is closed */
     TSM_PING_SILENT,   /* a timeout, also at a web proxy, or an unreachable machine */
 };
 
-/* The caller sets the first members, and zeroes the others. One thread at a time. */
+/* The caller sets the members up to ctx, and zeroes the rest. The struct is not thread-safe. */
 struct tsm_liveness {
     const struct tsm_curl *curl;
     const char *server; /* a URL without credentials, and without a slash at its end */
@@ -30,14 +30,14 @@ struct tsm_liveness {
     CURLM *connections;
     struct curl_slist *address;
     curl_off_t bytes;
-    int64_t alive_at, ping_at, give_up_at; /* monotonic */
+    int64_t alive_at, ping_at, give_up_at; /* times on the monotonic clock */
 };
 
 /* Sends one ping, and keeps the connection. */
 enum tsm_ping tsm_liveness_ping(struct tsm_liveness *l);
 
-/* For the progress callback of `request`, which has sent and received so many bytes. The call may
- * wait for a ping. True means that the server is silent, and the request must be given up. */
+/* Returns true if the server is unresponsive, so that `request` must be aborted. Call it from the
+ * progress callback, with the bytes sent and received so far. The call may wait for a ping. */
 bool tsm_liveness_lost(struct tsm_liveness *l, CURL *request, curl_off_t bytes);
 
 void tsm_liveness_release(struct tsm_liveness *l);

@@ -1,4 +1,4 @@
-/* sys/map_budget.c: which files are copied instead of mapped, and when no more can be held. */
+/* sys/map_budget.c: decides which files are copied instead of mapped, and when to refuse more. */
 #include "sys/map_budget.h"
 
 #include "base/account.h"

@@ -14,25 +14,26 @@
 
 struct tsm_map_budget {
     size_t max_mappings; /* vm.max_map_count; 0: no limit is known */
-    size_t max_copied;   /* bytes */
+    size_t max_copied;   /* the limit on the bytes of all files copied into memory */
     atomic_size_t mappings, copied;
 };
 
-/* That of tsm_fs_posix. A program sets its limits before it starts threads. */
+/* This is the budget of tsm_fs_posix. A program sets its limits before it starts threads. */
 extern struct tsm_map_budget tsm_process_map_budget;
 
-/* Copies the first bytes of an open file to m, if a mapping is too dear for them. False: map the
- * file. That is also the answer to a failed read, as a mapping gives the other pages. */
+/* Reads the file's first `size` bytes into m if mappings are too scarce for so small a file.
+ * Returns false if the caller should map it, also after a failed read: other pages may be
+ * intact. */
 bool tsm_map_copy(const struct tsm_fs *fs, int fd, size_t size, struct tsm_map_file *m);
 void tsm_map_free_copy(const struct tsm_map_file *m);
 
-/* Whether caches should close the files that nobody reads. */
+/* Returns true if so few mappings are left that caches should close their unused files. */
 bool tsm_mappings_are_scarce(const struct tsm_fs *fs);
 
-/* Whoever holds any number of files asks this after opening each. TSM_EBUSY: close it. The last
- * mappings are left to threads, the allocator and code that reads one file at a time. */
+/* Returns TSM_EBUSY if m must be closed, to leave the last mappings to threads, the allocator and
+ * code that reads one file at a time. Code that holds many files calls this after each open. */
 int tsm_map_may_keep(const struct tsm_map_file *m, const char *path, struct tsm_err *err);
-/* Returns that error, which names the setting. */
+/* Returns TSM_EBUSY, with a message that advises raising vm.max_map_count. */
 int tsm_map_refuse(const struct tsm_fs *fs, const char *path, struct tsm_err *err);
 
 #endif

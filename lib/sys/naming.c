@@ -1,4 +1,4 @@
-/* sys/naming.c: asks a file system what it makes of a name. */
+/* sys/naming.c: probes whether a file system refuses, changes or confuses file names. */
 #include "sys/naming.h"
 
 #include <errno.h>
@@ -46,7 +46,7 @@ static bool is_plain(struct tsm_str name)
     return true;
 }
 
-/* Its prefix makes the file litter (sys/ignored_files.h), which no listing shows. */
+/* The prefix makes this an ignored file (sys/ignored_files.h), which no listing shows. */
 static const char *probe(struct tsm_buf *path, const char *folder, uint32_t id, struct tsm_str name)
 {
     tsm_buf_reset(path);

@@ -9,28 +9,28 @@
 
 #include "sys/fs.h"
 
-/* Whether path leads to an entry that its folder lists under another name. Also true if the entry
- * exists and the disk fails to list the folder. */
+/* Returns true if path resolves to an entry that its folder lists under another name, or if the
+ * entry exists and an I/O error prevents the listing. */
 bool tsm_fs_is_alias(const struct tsm_fs *fs, const char *path);
-/* TSM_ELIMIT: the file system of `folder` refuses the name, or takes it for one of the others.
- * May make an empty file there for a moment. A disk that is full or fails gives TSM_OK. */
+/* Returns TSM_ELIMIT if the file system of `folder` refuses the name, or confuses it with one of
+ * `others`. The test may create a temporary empty file. A full or failing disk gives TSM_OK. */
 int tsm_fs_try_name(const struct tsm_fs *fs, const char *folder, struct tsm_str name,
                     const struct tsm_str *others, size_t n, struct tsm_err *err);
 
-/* As tsm_fs_is_foreign(), but false for a database or policy of such a name. It is known by the
- * files of its shards, which lie deeper in a recycle bin or snapshot. levels: 2 if the folder has
- * databases, 1 if it has policies. */
+/* Returns true for a system folder such as a recycle bin (tsm_fs_is_foreign()), unless shard files
+ * at the usual depth show it to be a database or policy. `levels` is 2 if `folder` contains
+ * databases, and 1 if it contains policies. */
 bool tsm_name_is_foreign(const struct tsm_fs *fs, const char *folder, const char *name, int levels);
 
-/* Whether Windows has a device of this name, such as "con" or "LPT1.x". */
+/* Returns true if Windows reserves the name for a device, such as "con" or "LPT1.x". */
 bool tsm_name_is_device(struct tsm_str name);
-/* Whether this negative errno value of a new name or link says that there can never be one. */
+/* Returns true if e, a negative errno from creating a name or link, is a permanent refusal. */
 bool tsm_name_is_refused(int e);
-/* *listed: the folder has an entry with exactly these bytes. */
+/* Sets *listed to whether the folder has an entry whose name matches byte for byte. */
 int tsm_name_is_listed(const struct tsm_fs *fs, const char *folder, const char *name, bool *listed,
                        struct tsm_err *err);
-/* *made: there is a new subfolder with exactly this name. Else nothing has changed. No fsync.
- * Unlike tsm_fs_try_name(), it fails with the disk, and notices a name that is changed. */
+/* Creates a subfolder with exactly this name, without fsync, and sets *made; or changes nothing.
+ * Unlike tsm_fs_try_name(), it reports I/O errors, and notices if the name is stored altered. */
 int tsm_name_try(const struct tsm_fs *fs, const char *folder, const char *name, bool *made,
                  struct tsm_err *err);
 

@@ -1,4 +1,4 @@
-/* sys/place.c: realpath and statx. */
+/* sys/place.c: resolves and compares paths with realpath() and statx(). */
 #include "sys/place.h"
 
 #include <fcntl.h>

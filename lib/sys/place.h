@@ -1,4 +1,4 @@
-/* sys/place.h: where a path really leads. */
+/* sys/place.h: resolves paths, and compares the files and mounts that they lead to. */
 #ifndef TSM_SYS_PLACE_H
 #define TSM_SYS_PLACE_H
 
@@ -7,19 +7,19 @@
 
 #include "base/arena.h"
 
-/* As realpath(), but the end of the path need not exist. */
+/* Works like realpath(), but the last components of the path need not exist. */
 const char *tsm_place_resolve(const char *path, struct tsm_arena *a);
-const char *tsm_place_parent(const char *path, struct tsm_arena *a); /* as dirname() */
-/* These two take resolved paths. A folder is within itself. */
+const char *tsm_place_parent(const char *path, struct tsm_arena *a); /* works like dirname() */
+/* The next two functions need resolved paths. A folder counts as within itself. */
 bool tsm_place_is_within(const char *path, const char *folder);
 const char *tsm_place_relative(const char *from, const char *to, struct tsm_arena *a);
 
-/* These three also tell of paths that are yet to be made. */
+/* The next three functions also accept paths that do not exist yet. */
 bool tsm_place_is_same(const char *one, const char *other);
 bool tsm_place_same_mount(const char *one, const char *other);
 bool tsm_place_is_writable(const char *folder);
 
-/* When the file was made, in nanoseconds. No copy keeps that. 0: not known. */
+/* Returns the file's creation time in nanoseconds, which no copy preserves, or 0 if unknown. */
 uint64_t tsm_place_birth(const char *path);
 
 #endif

@@ -1,4 +1,4 @@
-/* sys/socket_note.c: a lock file whose text is the path of a socket. */
+/* sys/socket_note.c: writes and reads the lock file that contains the path of a socket. */
 #include "sys/socket_note.h"
 
 #include <libgen.h>

@@ -9,11 +9,11 @@
 
 #include "sys/fs.h"
 
-/* Says that the socket for `path` is at the absolute path `actual`, in a folder of its own. */
+/* Writes and locks PATH.path with `actual`, a socket's absolute path in a folder of its own. */
 int tsm_socket_note_post(const char *path, const char *actual, struct tsm_lock *lock,
                          struct tsm_err *err);
 void tsm_socket_note_remove(const char *path, struct tsm_lock *lock); /* accepts a zeroed lock */
-/* Where to connect: what a valid note names, or else path; tsm_free. */
+/* Returns the socket named in a valid PATH.path, or else `path`. The caller calls tsm_free(). */
 char *tsm_socket_note_follow(const char *path);
 
 #endif

@@ -1,4 +1,4 @@
-/* sys/sockets.c: listening on all addresses of a name. */
+/* sys/sockets.c: listens on all addresses of a host name. */
 #include "sys/sockets.h"
 
 #include <errno.h>

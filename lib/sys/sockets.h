@@ -10,13 +10,13 @@ struct pollfd;
 enum { TSM_SOCKETS_MAX = 32 };
 
 struct tsm_sockets {
-    int fd[TSM_SOCKETS_MAX]; /* non-blocking */
+    int fd[TSM_SOCKETS_MAX]; /* the non-blocking listening sockets */
     unsigned n;
-    unsigned turn; /* of tsm_sockets_accept() */
+    unsigned turn; /* the round-robin position of tsm_sockets_accept() */
 };
 
-/* Looks up "HOST:PORT", "[HOST]:PORT" or ":PORT". The result is for freeaddrinfo(). NULL comes with
- * TSM_EUSAGE. */
+/* Resolves "HOST:PORT", "[HOST]:PORT" or ":PORT". The caller frees the result with freeaddrinfo().
+ * On failure it returns NULL, and sets err to TSM_EUSAGE. */
 struct addrinfo *tsm_sockets_resolve(const char *address, const struct addrinfo *hints,
                                      struct tsm_err *err);
 
@@ -25,16 +25,16 @@ struct addrinfo *tsm_sockets_resolve(const char *address, const struct addrinfo 
  * SOCK_DGRAM. `any` is the family for an empty host: AF_INET, or AF_INET6 for both. */
 int tsm_sockets_listen(const char *address, int type, int any, struct tsm_sockets *s,
                        struct tsm_err *err);
-/* New descriptors for the same sockets. */
+/* Duplicates the descriptors of s into `copy`. */
 int tsm_sockets_copy(const struct tsm_sockets *s, struct tsm_sockets *copy, struct tsm_err *err);
 void tsm_sockets_close(const struct tsm_sockets *s); /* accepts a zeroed struct */
 
 unsigned tsm_sockets_port(const struct tsm_sockets *s);
-/* Fills s->n entries that wait for input. */
+/* Fills s->n entries for poll(), one with POLLIN for each socket. */
 void tsm_sockets_watch(const struct tsm_sockets *s, struct pollfd *entries);
 /* Waits for a client, and returns its blocking socket, or -1 with errno. For one thread. */
 int tsm_sockets_accept(struct tsm_sockets *s);
-/* Makes tsm_sockets_accept() fail from now on. Any thread. */
+/* Makes tsm_sockets_accept() fail from now on. Any thread may call. */
 void tsm_sockets_shut(const struct tsm_sockets *s);
 
 #endif

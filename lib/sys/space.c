@@ -1,4 +1,4 @@
-/* sys/space.c: what stands in for statvfs and fallocate. */
+/* sys/space.c: provides fallbacks for file systems without statvfs() or fallocate(). */
 #include "sys/space.h"
 
 #include <errno.h>

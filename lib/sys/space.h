@@ -1,13 +1,13 @@
-/* sys/space.h: room on disks that do not report or reserve it. Errors are negative errno values. */
+/* sys/space.h: queries and reserves disk space on any file system. Errors are negative errnos. */
 #ifndef TSM_SYS_SPACE_H
 #define TSM_SYS_SPACE_H
 
 #include "sys/fs.h"
 
-/* As fs->space, for deciding whether something fits. A disk that reports no size has a total of 0
- * and room for anything: a failing write has to tell that it is full. */
+/* Gets the free and total bytes of a disk. If the disk reports no size, *total is 0 and *room is
+ * INT64_MAX, so only a failed write shows that the disk is full. */
 int tsm_fs_room(const struct tsm_fs *fs, const char *path, uint64_t *room, uint64_t *total);
-/* As fs->allocate, for an empty file. Writes zeros where room cannot be reserved. */
+/* Reserves `size` bytes for an empty file, by writing zeros if fs->allocate() is unsupported. */
 int tsm_fs_allocate(const struct tsm_fs *fs, int fd, size_t size);
 
 #endif

@@ -1,4 +1,4 @@
-/* net/api/audit.c: one line of key="value" pairs. The log's writer escapes control characters. */
+/* net/api/audit.c: formats audit lines as key="value" pairs. The log escapes control bytes. */
 #include "net/api/audit.h"
 
 #include "base/map.h"

@@ -7,12 +7,12 @@
 
 /* Remembers the client's address, for a request that may outlive its connection. */
 void tsm_audit_note_client(struct tsm_request *r);
-/* "ok", "failed" or "unknown" for an error code. */
+/* Returns the outcome to log for an error code: "ok", "failed" or "unknown". */
 const char *tsm_audit_outcome(int code);
 /* Logs the statement if it is destructive. `error` may be empty. */
 void tsm_audit_statement(struct tsm_request *r, const struct tsm_statement *st,
                          struct tsm_str database, const char *outcome, const char *error);
-/* Does the same for a change, which has ended with this code. */
+/* Logs the statement of a change if it is destructive. `code` is the change's result. */
 void tsm_audit_change(struct tsm_request *r, const struct tsm_change *c, int code,
                       const struct tsm_err *err);
 /* Logs a completed request if it is a step of an edit, at most once a minute for equal steps. */

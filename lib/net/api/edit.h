@@ -10,35 +10,37 @@
 #define TSM_DISTURBED "another client has changed these points, or the watch on them is lost"
 
 enum tsm_edit_step { TSM_STEP_WATCH, TSM_STEP_WRITE, TSM_STEP_REMOVE, TSM_STEP_PREPARE };
-enum { TSM_WATCH_MEASUREMENTS = 16 }; /* at most */
+enum { TSM_WATCH_MEASUREMENTS = 16 }; /* the maximum number of measurements in one watch */
 
-/* The caller has the rights, the body is well-formed, and the database and policy exist. */
+/* The request is validated: the user is authorized, the body is well-formed, and the database and
+ * policy exist. A watch detects changes by other clients to the points being edited. */
 struct tsm_edit_request {
     enum tsm_edit_step step;
-    const struct tsm_meta *meta; /* not older than the request */
+    const struct tsm_meta *meta; /* the catalog, at least as new as the request */
     const struct tsm_database *db;
     struct tsm_write_to to;
-    struct tsm_str token; /* of the watch that guards it, or that a new watch ends */
-    uint64_t number;      /* of a write or removal: from 1, and rising within a watch */
+    struct tsm_str token; /* identifies the watch that guards this step, or that a new watch ends */
+    uint64_t number;      /* the sequence number of a write or removal in its watch, from 1 */
     struct tsm_str body;
-    /* The body, by the step: */
-    struct tsm_str measurements[TSM_WATCH_MEASUREMENTS]; /* none: no watch begins */
+    /* The members below hold the parsed request. `step` decides which of them are set. */
+    /* These measurements are to be watched. If there are none, no watch begins. */
+    struct tsm_str measurements[TSM_WATCH_MEASUREMENTS];
     size_t nmeasurements;
-    struct tsm_edit_claim claim; /* from the parameters */
-    struct tsm_edit_plan plan;   /* its answer is a warning, not a token */
+    struct tsm_edit_claim claim; /* the operations that a watch blocks, from the URL */
+    struct tsm_edit_plan plan; /* the body of "prepare", whose response is a warning, not a token */
     struct tsm_points points;
     struct tsm_removal removal;
-    int64_t first, last; /* of all points or spans */
+    int64_t first, last; /* the earliest and latest time of all points or removed spans */
 };
 
-/* The parameter `step`. */
+/* Returns the step's name in the URL parameter `step`. */
 static inline struct tsm_str tsm_edit_step_name(enum tsm_edit_step step)
 {
     static const char *const names[] = {"watch", "write", "remove", "prepare"};
     return tsm_str_of(names[step]);
 }
 
-/* Keeps the first cause in ctx, a zeroed struct tsm_err. */
+/* Stores the cause of the first rejected line in ctx, which is a zeroed struct tsm_err. */
 tsm_reject_fn tsm_edit_request_reject;
 
 #endif

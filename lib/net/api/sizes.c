@@ -20,7 +20,7 @@ enum {
     TIME_SHARE = 10,    /* and with its waits for the disk a tenth of the time */
     TAGS = 3,
 };
-#define PATIENCE TSM_SEC
+#define MAX_WAIT TSM_SEC
 
 struct row {
     struct tsm_tag tags[TAGS];
@@ -117,8 +117,8 @@ static void take_number(void *number, const struct tsm_series_head *head,
     *(uint64_t *)number = (uint64_t)columns[0].v.i[i];
 }
 
-static int ask(struct tsm_sizes *s, struct tsm_str database, const char *question,
-               struct tsm_statistic *answer, struct tsm_err *err)
+static int query_count(struct tsm_sizes *s, struct tsm_str database, const char *query,
+                       struct tsm_statistic *answer, struct tsm_err *err)
 {
     struct tsm_row_sink reader = tsm_row_sink(take_number, &answer->value);
     uint64_t memory = MEMORY;
@@ -131,15 +131,15 @@ static int ask(struct tsm_sizes *s, struct tsm_str database, const char *questio
                                           .memory = memory,
                                           .damage.incomplete = tsm_damage_refuse,
                                           .control = &s->control};
-    return tsm_query_run(&opt, tsm_str_of(question), &reader.sink, NULL, err);
+    return tsm_query_run(&opt, tsm_str_of(query), &reader.sink, NULL, err);
 }
 
 static void count_database(struct tsm_sizes *s, struct tsm_str name, struct table *t)
 {
     struct tsm_err err = {0};
     struct row row = {{{TSM_STR("database"), name}}, 1, {{"numMeasurements", 0}, {"numSeries", 0}}};
-    if (ask(s, name, "SHOW MEASUREMENT CARDINALITY", &row.values[0], &err) == TSM_OK &&
-        ask(s, name, "SHOW SERIES CARDINALITY", &row.values[1], &err) == TSM_OK)
+    if (query_count(s, name, "SHOW MEASUREMENT CARDINALITY", &row.values[0], &err) == TSM_OK &&
+        query_count(s, name, "SHOW SERIES CARDINALITY", &row.values[1], &err) == TSM_OK)
         add_row(t, row);
     else
         note_failure(t, name, &err);
@@ -208,8 +208,8 @@ static int await_count(struct tsm_sizes *s, struct count *c, struct tsm_err *err
         c->wanted_since = now;
         tsm_job_wake(&s->thread);
     }
-    for (; c->wanted_since && now < c->wanted_since + PATIENCE; now = tsm_monotonic())
-        tsm_cond_wait_for(&s->counted, &s->mutex, c->wanted_since + PATIENCE - now);
+    for (; c->wanted_since && now < c->wanted_since + MAX_WAIT; now = tsm_monotonic())
+        tsm_cond_wait_for(&s->counted, &s->mutex, c->wanted_since + MAX_WAIT - now);
     return rc;
 }
 

@@ -1,7 +1,5 @@
-/*
- * net/api/sizes.h: the statistics "shard" and "database" of a node. They take a look at every
- * shard, so a thread counts them: only when somebody asks, and only for a small share of the time.
- */
+/* net/api/sizes.h: provides a node's statistics "shard" and "database". Computing them opens every
+ * shard, so a background thread does it, on request and for a small share of the time. */
 #ifndef TSM_NET_API_SIZES_H
 #define TSM_NET_API_SIZES_H
 
@@ -12,13 +10,13 @@ enum tsm_sizes_of { TSM_SIZES_OF_SHARDS, TSM_SIZES_OF_DATABASES, TSM_SIZES_KINDS
 
 struct tsm_sizes;
 
-/* log, which may be NULL, is told what cannot be counted. */
+/* Creates the cache of statistics. `log`, which may be NULL, receives the errors of counting. */
 struct tsm_sizes *tsm_sizes_new(const struct tsm_backend *backend,
                                 void (*log)(void *ctx, const char *message), void *log_ctx);
 void tsm_sizes_free(struct tsm_sizes *s); /* NULL is allowed */
 
-/* Starts a count if one is due, and waits for it during its first second. Gives the series of the
- * last count that has ended; what could not be counted has none. Any thread. */
+/* Sends the last completed count to the sink, without the series that failed. First starts a new
+ * count if one is due, and waits until that is at most a second old. Any thread may call. */
 int tsm_sizes_give(struct tsm_sizes *s, enum tsm_sizes_of kind, struct tsm_sink *sink,
                    struct tsm_err *err);
 

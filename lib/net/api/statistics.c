@@ -1,7 +1,5 @@
-/*
- * net/api/statistics.c: InfluxDB's statistics. SHOW STATS has them as series, and /debug/vars has
- * the same series as members of an object. _internal is made from that (net/inlet/monitor.c).
- */
+/* net/api/statistics.c: serves InfluxDB's statistics, as series for SHOW STATS and as JSON for
+ * /debug/vars. net/inlet/monitor.c fills the database _internal from the JSON. */
 #include <inttypes.h>
 #include <stdio.h>
 

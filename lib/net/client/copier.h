@@ -8,22 +8,22 @@
 
 struct tsm_copier {
     void *ctx;
-    /* Runs statements on the server. One that fails is an error. */
+    /* Runs statements on the server, and returns an error if any of them fails. */
     int (*ask)(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm_err *err);
-    bool ours; /* it answers with a stream of rows, and not in MessagePack */
-    /* Gets whole lines of one measurement, with times in nanoseconds. */
+    bool ours; /* true if the server is tsmkit, which streams typed rows instead of MessagePack */
+    /* Receives whole lines of line protocol for one measurement, with times in nanoseconds. */
     int (*write)(void *ctx, struct tsm_str lines, struct tsm_err *err);
     /* Sets the shard duration of the copy, so that its shards end where those of the server do:
      * a field may change its type there. The last call restores shard_duration. */
     int (*set_shard_duration)(void *ctx, int64_t duration, struct tsm_err *err);
-    int64_t duration, shard_duration; /* of the copy's policy */
-    /* report() gets what cannot be read exactly, and the copy goes on. NULL: TSM_EQUERY instead. */
+    int64_t duration, shard_duration; /* the settings of the destination's policy, in nanoseconds */
+    /* Data that cannot be read exactly is reported here and skipped; NULL makes it TSM_EQUERY. */
     const struct tsm_damage *damage;
-    /* These limit tsm_copier_run(), unless they are NULL. wants() returns 1 for the fields of the
-     * measurements to copy, 0 for others, or an error. `only` gives the condition and the times. */
+    /* `wants` and `only` filter tsm_copier_run(), unless NULL. wants() returns 1 for the fields of
+     * the measurements to copy, 0 for others, or an error. `only` has the condition and times. */
     int (*wants)(void *ctx, struct tsm_str measurement, struct tsm_str field, struct tsm_err *err);
     const struct tsm_copier_part *only;
-    uint64_t points; /* grows */
+    uint64_t points; /* the number of points copied so far */
 };
 
 int tsm_copier_run(struct tsm_copier *c, struct tsm_str database, struct tsm_str rp,
@@ -34,34 +34,34 @@ int tsm_copier_run(struct tsm_copier *c, struct tsm_str database, struct tsm_str
 struct tsm_copier_part {
     struct tsm_str database, rp, measurement;
     const struct tsm_str *fields;
-    size_t nfields;           /* 0: all */
-    struct tsm_str condition; /* on tags; empty: none */
-    int64_t from, to;         /* inclusive */
+    size_t nfields;           /* 0 selects all fields */
+    struct tsm_str condition; /* an InfluxQL condition on tags; may be empty */
+    int64_t from, to;         /* the time range, inclusive */
 };
 
 struct tsm_copier_shards {
     struct tsm_copier_shard {
-        int64_t from, to; /* inclusive */
-        bool overlaps;    /* these are several shards, whose types may differ */
-    } * items;            /* ascending; for tsm_free(), also after an error */
+        int64_t from, to; /* the time range, inclusive */
+        bool overlaps;    /* true for several overlapping shards, whose field types may differ */
+    } * items;            /* sorted by time; the caller calls tsm_free(), also after an error */
     size_t n, cap;
 };
 
-/* Appends a shard, or joins it to the last one. */
+/* Appends s to the list or, if `joins` is true, merges s into the last item. */
 void tsm_copier_shards_add(struct tsm_copier_shards *l, struct tsm_copier_shard s, bool joins);
-/* Lists the shards of all times that have the measurement. */
+/* Lists all shards that contain p's measurement, regardless of p's time range. */
 int tsm_copier_shards(struct tsm_copier *c, const struct tsm_copier_part *p,
                       struct tsm_copier_shards *out, struct tsm_err *err);
 /* Reads a part that lies in one shard. Sets sink->message, as a warning is an error. For a name
  * that InfluxQL cannot express, the sink also gets other measurements or fields. */
 int tsm_copier_read(struct tsm_copier *c, const struct tsm_copier_part *p, struct tsm_sink *sink,
                     struct tsm_err *err);
-/* The text in column i of an answer; empty if there is none. */
+/* Returns the string in column i of a result row, or an empty string if there is none. */
 struct tsm_str tsm_copier_cell(const struct tsm_series_head *h, const struct tsm_cells *c, size_t i,
                                size_t row);
-/* Appends what follows FROM. */
+/* Appends p's database, policy and measurement as the source of a FROM clause. */
 void tsm_copier_source(struct tsm_buf *out, const struct tsm_copier_part *p);
-/* Whether this text in quotes means just itself, as a tag, its value, or a field. */
+/* Returns true if InfluxQL takes the quoted name literally as a tag key, tag value or field. */
 bool tsm_copier_can_name(struct tsm_str name);
 
 #endif

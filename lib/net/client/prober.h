@@ -10,7 +10,7 @@
 #include "net/client/client.h"
 
 enum tsm_probe_state {
-    TSM_PROBE_ALIVE,   /* or the server refuses connections, which delays no request either */
+    TSM_PROBE_ALIVE,   /* the server responds or refuses connections; neither delays a request */
     TSM_PROBE_LATE,    /* a ping has been unanswered for a quarter of a second */
     TSM_PROBE_SUSPECT, /* a ping has been unanswered for 1.5 seconds */
     TSM_PROBE_SILENT,  /* the last ping has timed out */
@@ -18,10 +18,10 @@ enum tsm_probe_state {
 
 struct tsm_prober;
 
-/* Takes the server and the TLS setting of the client, which the caller may free afterwards.
- * Returns NULL for a server that gets no pings. */
+/* Creates a prober with a copy of the client's server URL and TLS setting. Returns NULL if
+ * tsm_client_server() gives no URL to ping. */
 struct tsm_prober *tsm_prober_new(const struct tsm_client *c);
-void tsm_prober_free(struct tsm_prober *p); /* NULL is allowed here and below */
+void tsm_prober_free(struct tsm_prober *p); /* this and the functions below accept NULL */
 
 /* Starts pings, which go on until one is answered. It does nothing for a second after an answer. */
 void tsm_prober_check(struct tsm_prober *p);

@@ -1,4 +1,4 @@
-/* net/inlet/collector.c: the writer of a listener, and its counts. */
+/* net/inlet/collector.c: runs a listener's writer thread, and counts and logs its errors. */
 #include "net/inlet/collector.h"
 
 #include "base/alloc.h"

@@ -1,8 +1,6 @@
-/*
- * net/inlet/collector.h: what all listeners share. Each has two threads. The receiver (udp.c or
- * tcp.c) adds text, also while the writer is busy. The writer stores it once a second, or when
- * there is much. Senders get no answer: what is wrong, or cannot be stored, is counted and logged.
- */
+/* net/inlet/collector.h: buffers and stores the input of a listener, which has two threads. The
+ * receiver (udp.c or tcp.c) adds text, also while the writer is busy. The writer stores the text
+ * each second, or at 1 MiB. Senders get no response, so errors are counted and logged. */
 #ifndef TSM_NET_COLLECTOR_H
 #define TSM_NET_COLLECTOR_H
 
@@ -12,23 +10,23 @@
 #include "sys/sockets.h"
 
 enum {
-    TSM_COLLECTOR_BYTES = 4 << 20, /* that may wait; the writer may have as many again */
+    TSM_COLLECTOR_BYTES = 4 << 20, /* the queue's limit; the writer may hold as much again */
     TSM_COLLECTOR_POLL_MS = 250,   /* how long a receiver waits for input */
-    TSM_COLLECTOR_PAUSE_MS = 5,    /* and for room */
+    TSM_COLLECTOR_PAUSE_MS = 5,    /* how long a receiver sleeps when the queue is full */
 };
 
 enum tsm_trouble_kind {
-    TSM_TROUBLE_REJECTED, /* lines and points */
-    TSM_TROUBLE_FAILED,   /* points */
-    TSM_TROUBLE_DROPPED,  /* datagrams */
+    TSM_TROUBLE_REJECTED, /* invalid lines and points */
+    TSM_TROUBLE_FAILED,   /* points lost in failed writes */
+    TSM_TROUBLE_DROPPED,  /* datagrams that the kernel dropped */
     TSM_TROUBLE_CROWDED,  /* times that connections could not be accepted */
     TSM_TROUBLE_KINDS
 };
 
 struct tsm_trouble {
     uint64_t n, told;
-    int64_t when;       /* of the last line in the log, monotonic; 0: never */
-    struct tsm_buf why; /* of the first one that is not told */
+    int64_t when;       /* the monotonic time of the last log line, or 0 */
+    struct tsm_buf why; /* the cause of the first error that is not logged yet */
 };
 
 struct tsm_collected {
@@ -45,24 +43,24 @@ struct tsm_collector {
     atomic_bool closing; /* the receiver is to end, and failed writes are not tried again */
     atomic_ullong datagrams, connections, nans;
     struct tsm_inlet inlet;
-    struct tsm_arena statements; /* of the inlet */
-    int64_t last;                /* the writer's last time of arrival */
-    pthread_mutex_t mutex;       /* for the rest */
+    struct tsm_arena statements; /* owns the CREATE statements of `inlet` */
+    int64_t last;                /* the last arrival time that the writer has assigned */
+    pthread_mutex_t mutex;       /* guards the members below */
     struct tsm_collected waiting;
     struct tsm_trouble troubles[TSM_TROUBLE_KINDS];
 };
 
 /* Starts the writer. c is zeroed but for listener and opt. Release it after a failure, too. */
 int tsm_collector_start(struct tsm_collector *c, struct tsm_err *err);
-void tsm_collector_release(struct tsm_collector *c); /* both threads have ended */
+void tsm_collector_release(struct tsm_collector *c); /* both threads must have ended */
 
-/* Copies whole lines that have arrived at this time. */
+/* Queues a copy of whole lines for the writer. `time` is their time of arrival. */
 void tsm_collector_add(struct tsm_collector *c, struct tsm_str text, int64_t time);
-size_t tsm_collector_bytes(struct tsm_collector *c); /* that wait for the writer */
+size_t tsm_collector_bytes(struct tsm_collector *c); /* returns the size of the writer's queue */
 
 void tsm_collector_count(struct tsm_collector *c, enum tsm_trouble_kind kind, uint64_t n,
                          const char *why);
-/* Logs a line a minute at most for each kind of trouble, and the last count at the end. */
+/* Logs new errors, at most one line a minute for each kind. at_end lifts that rate limit. */
 void tsm_collector_tell(struct tsm_collector *c, bool at_end);
 
 #endif

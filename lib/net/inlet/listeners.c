@@ -1,4 +1,4 @@
-/* net/inlet/listeners.c: starts and stops the listeners, and prints their figures. */
+/* net/inlet/listeners.c: starts and stops the listeners, and prints their metrics. */
 #include "net/inlet/listeners.h"
 
 #include <limits.h>

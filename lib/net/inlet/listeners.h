@@ -1,4 +1,4 @@
-/* net/inlet/listeners.h: the ports of influxd's [[udp]] and [[graphite]]. */
+/* net/inlet/listeners.h: receives points as influxd's [[udp]] and [[graphite]] listeners do. */
 #ifndef TSM_NET_LISTENERS_H
 #define TSM_NET_LISTENERS_H
 
@@ -6,16 +6,16 @@
 #include "net/api/service.h"
 
 struct tsm_inlet_listener {
-    const char *bind;                    /* HOST:PORT or :PORT */
-    const char *database;                /* made when the first points come */
-    const char *rp;                      /* empty: the default policy; made only for Graphite */
-    int64_t unit;                        /* of the times, in nanoseconds; 1 for Graphite */
-    const struct tsm_graphite *graphite; /* NULL: line protocol */
-    bool tcp;                            /* only with Graphite */
+    const char *bind;     /* HOST:PORT or :PORT */
+    const char *database; /* the destination, created when the first points arrive */
+    const char *rp;       /* empty for the default policy; only Graphite creates a policy */
+    int64_t unit;         /* nanoseconds per unit of a timestamp; 1 for Graphite */
+    const struct tsm_graphite *graphite; /* the Graphite parser, or NULL for line protocol */
+    bool tcp;                            /* true for TCP, which only Graphite supports */
     size_t max_connections;
 };
 
-/* What the pointers lead to outlives the listeners. */
+/* Everything that these options point to must outlive the listeners. */
 struct tsm_listeners_options {
     struct tsm_inlet_listener *listeners;
     size_t n;
@@ -31,10 +31,10 @@ int tsm_listeners_start(const struct tsm_listeners_options *opt, struct tsm_list
                         struct tsm_err *err);
 /* For a daemon with --auth: logs a warning for each port that other machines may reach. */
 void tsm_listeners_warn(const struct tsm_listeners *l);
-/* Appends the figures for /metrics. Any thread may call. */
+/* Appends the listeners' statistics for /metrics. Any thread may call. */
 void tsm_listeners_metrics(const struct tsm_listeners *l, struct tsm_buf *out);
-/* Writes what has come, and ends the threads. Both accept NULL. */
+/* Stores the points received so far, and ends the threads. l may be NULL. */
 void tsm_listeners_stop(struct tsm_listeners *l);
-void tsm_listeners_free(struct tsm_listeners *l); /* stops first */
+void tsm_listeners_free(struct tsm_listeners *l); /* stops the listeners first; accepts NULL */
 
 #endif

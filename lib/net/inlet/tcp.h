@@ -1,4 +1,4 @@
-/* net/inlet/tcp.h: the receiver of a listener that takes lines on connections. */
+/* net/inlet/tcp.h: receives the lines of a Graphite listener over TCP. */
 #ifndef TSM_NET_TCP_H
 #define TSM_NET_TCP_H
 

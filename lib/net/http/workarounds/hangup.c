@@ -1,5 +1,5 @@
 /*
- * net/http/workarounds/hangup.c: the requests of a client whose connection has broken.
+ * net/http/workarounds/hangup.c: reads the requests of a client whose connection has broken.
  *
  * A client that closes without reading its answers resets the connection. The kernel still has the
  * bytes that came before, but libmicrohttpd drops them in two cases:

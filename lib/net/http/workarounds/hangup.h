@@ -1,4 +1,4 @@
-/* net/http/workarounds/hangup.h: lets libmicrohttpd read all that a client sent before its connection broke.
+/* net/http/workarounds/hangup.h: lets libmicrohttpd read all that a client sent before a reset.
  * All calls but tsm_hangup_happened() belong to the thread of one event loop. */
 #ifndef TSM_NET_HTTP_HANGUP_H
 #define TSM_NET_HTTP_HANGUP_H
@@ -9,38 +9,38 @@
 
 struct MHD_Connection;
 
-/* Of an event loop. */
+/* The state with which one event loop detects broken connections. */
 struct tsm_hangups {
     int epoll;       /* readable when tsm_hangups_run() has work */
-    unsigned spare;  /* connections that may still get a stand-in, which takes two descriptors */
-    unsigned rounds; /* batches of events in one run, at most */
+    unsigned spare;  /* how many more broken sockets may be replaced by a socket pair */
+    unsigned rounds; /* the maximum number of epoll batches in one tsm_hangups_run() */
 };
 
-/* Of a connection. */
+/* The state of one connection. If its socket breaks, a socket pair replaces the socket. */
 struct tsm_hangup {
     struct tsm_hangups *all;
     struct MHD_Connection *connection;
     int fd;           /* libmicrohttpd's descriptor */
-    int broken, feed; /* the client's socket, and our end of its stand-in; -1: there is none */
-    size_t discarded; /* bytes of the current answer */
-    bool delivered;   /* the stand-in has got all bytes of the client */
+    int broken, feed; /* the client's broken socket and our end of the socket pair, or -1 */
+    size_t discarded; /* the bytes of the current response that were discarded */
+    bool delivered;   /* true once all of the client's bytes were sent to the socket pair */
     bool answering;
     atomic_bool happened;
 };
 
-/* For a loop with at most that many connections. False: see errno. Release it in either case. */
+/* Prepares for at most `connections`, or returns false with errno. Release `all` in both cases. */
 bool tsm_hangups_init(struct tsm_hangups *all, unsigned connections);
 void tsm_hangups_release(struct tsm_hangups *all);
-/* To be called right before each MHD_run(). */
+/* Handles pending socket events before libmicrohttpd does. Call it right before each MHD_run(). */
 void tsm_hangups_run(struct tsm_hangups *all);
 
 void tsm_hangup_begin(struct tsm_hangup *h, struct tsm_hangups *all, struct MHD_Connection *c,
                       int fd);
-/* An answer begins, or has ended. */
+/* Records that a response begins (true) or has ended (false). */
 void tsm_hangup_answering(struct tsm_hangup *h, bool answering);
-/* Whether the connection is known to be broken. Its descriptor may not show that. */
+/* Returns true if the connection is known to be broken, even if its descriptor looks healthy. */
 bool tsm_hangup_happened(const struct tsm_hangup *h);
-/* Before libmicrohttpd closes its descriptor. */
+/* Stops watching the connection. Call it before libmicrohttpd closes the descriptor. */
 void tsm_hangup_end(struct tsm_hangup *h);
 
 #endif

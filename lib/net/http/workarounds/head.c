@@ -1,5 +1,5 @@
 /*
- * net/http/workarounds/head.c: whether the head of a request says without doubt where the request ends.
+ * net/http/workarounds/head.c: checks that the headers state unambiguously where the request ends.
  *
  * A proxy sends the requests of many clients over one connection. Where it and this server disagree
  * about the end of a request, a part of one client's body is taken for the next request, with
@@ -160,8 +160,8 @@ static bool is_name(struct tsm_str name, const char *expected)
     return name.n == strlen(expected) && strncasecmp(name.p, expected, name.n) == 0;
 }
 
-static enum MHD_Result look_at(void *ctx, enum MHD_ValueKind kind, const char *key, size_t key_size,
-                               const char *text, size_t size)
+static enum MHD_Result check_header(void *ctx, enum MHD_ValueKind kind, const char *key,
+                                    size_t key_size, const char *text, size_t size)
 {
     struct head *h = ctx;
     struct tsm_str name = tsm_str(key, key_size), value = tsm_str(text, size);
@@ -192,7 +192,7 @@ const char *tsm_head_fault(struct tsm_request *r, const char *method, const char
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(
         r->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
     size_t size = info ? info->header_size : 0;
-    (void)MHD_get_connection_values_n(r->connection, MHD_HEADER_KIND, look_at, &h);
+    (void)MHD_get_connection_values_n(r->connection, MHD_HEADER_KIND, check_header, &h);
     if (!h.fault)
         note_head_end(&h, method + size);
     if (h.fault)

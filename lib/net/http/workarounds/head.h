@@ -1,4 +1,5 @@
-/* net/http/workarounds/head.h: whether the head of a request says without doubt where the request ends. */
+/* net/http/workarounds/head.h: detects ambiguous framing in the head of a request (its request line
+ * and headers), which would allow request smuggling. */
 #ifndef TSM_NET_HTTP_HEAD_H
 #define TSM_NET_HTTP_HEAD_H
 
@@ -10,9 +11,9 @@
 struct tsm_request;
 
 enum tsm_head_form {
-    TSM_HEAD_PARTIAL,  /* regular so far, but its end has not arrived */
+    TSM_HEAD_PARTIAL,  /* the head is regular so far, but its end has not arrived */
     TSM_HEAD_REGULAR,  /* all lines end in the same way, and none is folded */
-    TSM_HEAD_DOUBTFUL, /* a proxy may see other lines */
+    TSM_HEAD_DOUBTFUL, /* a proxy might split the head into different lines */
 };
 
 /* Whether this version of libmicrohttpd is known to keep a connection's buffer as head.c and idle.c
@@ -23,15 +24,15 @@ bool tsm_head_layout_is_known(void);
  * libmicrohttpd would misread. uri is the argument of its callback for the request line. */
 enum tsm_head_form tsm_head_prepare(struct MHD_Connection *c, char *uri);
 
-/* NULL: the head can be believed; else a text for the client that says what is wrong. Sets r->last
- * when the framing is doubtful: the bytes that follow could be a part of the body. method and
- * version are libmicrohttpd's own pointers. */
+/* Returns an error message for the client, or NULL if the head is valid. Sets r->last, which closes
+ * the connection, if the framing is ambiguous: the next bytes could belong to the body. `method`
+ * and `version` must be libmicrohttpd's own pointers. */
 const char *tsm_head_fault(struct tsm_request *r, const char *method, const char *version);
 
-/* The value of a header without the blanks at its end. */
+/* Returns a header's value without trailing spaces and tabs. */
 struct tsm_str tsm_head_value(struct tsm_str text);
 
-/* Whether the head leaves too little memory of the connection for an answer. */
+/* Returns true if the request's headers leave too little connection memory for a response. */
 bool tsm_head_is_long(struct MHD_Connection *c);
 
 #endif

@@ -1,5 +1,5 @@
-/* net/http/workarounds/idle.h: gives the buffers of idle TCP connections back to the system. All calls are for
- * the thread of the connection's loop. Times are monotonic nanoseconds. */
+/* net/http/workarounds/idle.h: gives the buffers of idle TCP connections back to the system.
+ * All calls are for the thread of the connection's loop. Times are monotonic nanoseconds. */
 #ifndef TSM_NET_HTTP_IDLE_H
 #define TSM_NET_HTTP_IDLE_H
 
@@ -9,27 +9,27 @@
 
 struct MHD_Connection;
 
-/* Of one connection; begins zeroed. */
+/* This struct tracks libmicrohttpd's buffer of one connection. It must be zeroed before use. */
 struct tsm_idle {
     struct MHD_Connection *connection;
-    const char *start; /* of its first request, in the buffer */
-    size_t size;       /* from there on, so many bytes are known to belong to the buffer */
-    uint64_t parsed;   /* bytes in the heads and bodies of its requests */
-    uint64_t records;  /* of TLS, sent up to the last answer */
-    int64_t answered;  /* 0: never */
-    int64_t due;       /* 0: it is not in the queue */
+    const char *start; /* the address of the connection's first request in the buffer */
+    size_t size;       /* the number of bytes from `start` known to belong to the buffer */
+    uint64_t parsed;   /* the bytes in the headers and bodies of all requests so far */
+    uint64_t records;  /* a hash of the TLS send counter at the last response */
+    int64_t answered;  /* the time of the last response, or 0 */
+    int64_t due;       /* when to release the buffer's pages; 0 if not queued */
     TAILQ_ENTRY(tsm_idle) link;
 };
 
-TAILQ_HEAD(tsm_idle_queue, tsm_idle); /* ordered by due */
+TAILQ_HEAD(tsm_idle_queue, tsm_idle); /* idle connections, ordered by `due` */
 
-/* The handler got `method` from libmicrohttpd, and has taken so many bytes of a body. */
+/* Records the buffer's address from libmicrohttpd's `method`, and counts `taken` body bytes. */
 void tsm_idle_note(struct tsm_idle *i, const char *method, size_t taken);
-/* A request has been answered. */
+/* Marks the connection as idle after a response, and schedules the release of its pages. */
 void tsm_idle_begin(struct tsm_idle_queue *q, struct tsm_idle *i, struct MHD_Connection *c);
-/* The connection has another request, or ends. It need not have been idle. */
+/* Removes the connection from the idle queue, if queued. Call it on a new request or a close. */
 void tsm_idle_end(struct tsm_idle_queue *q, struct tsm_idle *i);
-/* Gives back what is due. Returns when to call again, or INT64_MAX. */
+/* Releases the pages of the connections that are due. Returns the next due time, or INT64_MAX. */
 int64_t tsm_idle_trim(struct tsm_idle_queue *q, int64_t now);
 
 #endif
