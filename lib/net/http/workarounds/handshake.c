@@ -1,7 +1,7 @@
 /*
- * net/http/workarounds/handshake.c: with epoll, libmicrohttpd takes a socket for ready from the first byte of a
- * TLS handshake to the last, and tries it without a pause. So a connection is suspended between the
- * steps of its handshake, and watched here.
+ * net/http/workarounds/handshake.c: with epoll, libmicrohttpd takes a socket for ready from the
+ * first byte of a TLS handshake to the last, and tries it without a pause. So a connection is
+ * suspended between the steps of its handshake, and watched here.
  *
  * The library's manual allows suspending only in its callbacks, of which a handshake has none. In
  * 0.9.75 and 1.0 the call only moves the connection between lists. That is safe between two calls

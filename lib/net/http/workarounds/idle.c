@@ -1,6 +1,7 @@
 /*
- * net/http/workarounds/idle.c: libmicrohttpd fills a connection's whole buffer with zeros after each request,
- * which makes all of it resident. Pages of zeros can be dropped unnoticed: they come back as zeros.
+ * net/http/workarounds/idle.c: libmicrohttpd fills a connection's whole buffer with zeros after
+ * each request, which makes all of it resident. Pages of zeros can be dropped unnoticed: they come
+ * back as zeros.
  *
  * The library tells neither where the buffer is nor when it is freed. Both are derived from what
  * holds in 0.9.75 and 1.0:
