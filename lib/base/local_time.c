@@ -1,4 +1,4 @@
-/* base/local_time.c: local time has 128 bits, so that nothing overflows. */
+/* base/local_time.c: converts local times to instants, using 128 bits to avoid overflow. */
 #include "base/local_time.h"
 
 #include "base/banned.h"
@@ -22,7 +22,7 @@ int64_t tsm_local_first(const struct tsm_zone *zone, __int128 local)
     do {
         int64_t at = to;
         seconds = shown - tsm_zone_lookup(zone, at, &from, &to);
-        if (seconds < at) /* it is skipped */
+        if (seconds < at) /* the clocks skip this local time */
             return clamped((__int128)at * TSM_SEC);
     } while (seconds >= to);
     return clamped((__int128)seconds * TSM_SEC + nanoseconds);

@@ -1,4 +1,4 @@
-/* format/reason.c: the names of reasons, and the messages of servers that send no name. */
+/* format/reason.c: maps error reasons to header values, and recognises older servers' messages. */
 #include "format/reason.h"
 
 #include "base/banned.h"
@@ -32,9 +32,10 @@ enum tsm_reason tsm_reason_of(struct tsm_str name, long status, struct tsm_str m
 {
     for (size_t i = 1; i < sizeof reasons / sizeof *reasons; i++) {
         const char *words = reasons[i].words;
-        bool says = (status == reasons[i].status || status == reasons[i].or_status) &&
-                    (!*words || (message.n && memmem(message.p, message.n, words, strlen(words))));
-        if (name.n ? tsm_str_eq(name, tsm_str_of(reasons[i].name)) : says)
+        bool matches = (status == reasons[i].status || status == reasons[i].or_status) &&
+                       (!*words ||
+                        (message.n && memmem(message.p, message.n, words, strlen(words))));
+        if (name.n ? tsm_str_eq(name, tsm_str_of(reasons[i].name)) : matches)
             return (enum tsm_reason)i;
     }
     return TSM_REASON_NONE;

@@ -15,20 +15,20 @@ enum tsm_reason {
     TSM_REASON_NONE,
     TSM_REASON_NO_DATABASE,
     TSM_REASON_NO_POLICY,
-    TSM_REASON_EXPIRED,       /* points are older than their retention policy */
-    TSM_REASON_FOREIGN_INDEX, /* X-Tsm-Index is of another group, or from before a recovery */
-    TSM_REASON_NO_ADMIN,      /* logins are required, and there is no administrator yet */
-    TSM_REASON_REVOKED,       /* the credential of a node or proxy */
-    TSM_REASON_NO_FIELDS,     /* a delete has a field in its condition */
-    TSM_REASON_BAD_QUESTION,  /* query/exec/remote/question.h */
-    TSM_REASON_UNSETTLED,     /* a field type of this write; the group takes others */
-    TSM_REASON_OTHER_GROUP,   /* meta/addressee.h */
+    TSM_REASON_EXPIRED,       /* Points are older than their retention policy allows. */
+    TSM_REASON_FOREIGN_INDEX, /* X-Tsm-Index comes from another group, or predates a recovery. */
+    TSM_REASON_NO_ADMIN,      /* Logins are required, and there is no administrator yet. */
+    TSM_REASON_REVOKED,       /* The credential of a node or proxy was revoked. */
+    TSM_REASON_NO_FIELDS,     /* A delete has a field in its condition. */
+    TSM_REASON_BAD_QUESTION,  /* Another node's query request cannot be decoded. */
+    TSM_REASON_UNSETTLED,     /* A field's type is not agreed yet; other writes may succeed. */
+    TSM_REASON_OTHER_GROUP,   /* The request is meant for another group (meta/addressee.h). */
     TSM_REASON_NO_ROUTE,
 };
 
 struct tsm_str tsm_reason_name(enum tsm_reason reason);
-/* name: the value of the header. If it is empty, the status and the message decide. status 0: the
- * message is that of a statement. */
+/* Classifies an error response by `name`, the value of its TSM_REASON_HEADER, or by HTTP status and
+ * message if `name` is empty. Pass status 0 for the error message of a statement. */
 enum tsm_reason tsm_reason_of(struct tsm_str name, long status, struct tsm_str message);
 
 #endif

@@ -1,5 +1,5 @@
-/* format/toml.c: recursive descent over a terminated copy of the text. A function that fails
- * returns false or NULL, and leaves the cause in the parser. */
+/* format/toml.c: a recursive-descent TOML parser that works on a NUL-terminated copy of the text. A
+ * function that fails returns false or NULL, and stores the cause in the parser. */
 #include "format/toml.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* format/tsm_damage.c: reads all checksums of a data file. */
+/* format/tsm_damage.c: verifies all checksums of a data file. */
 #include "format/tsm_damage.h"
 
 #include "format/tsm_reader.h"

@@ -1,4 +1,4 @@
-/* format/tsm_reader_warm.c: the place of the next key tells where a key ends. */
+/* format/tsm_reader_warm.c: prefetches a key's last index entry, found by the next key's offset. */
 #include "format/tsm_reader_warm.h"
 
 #include "format/summary_record.h"

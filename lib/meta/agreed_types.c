@@ -1,4 +1,5 @@
-/* meta/agreed_types.c: a table begins with the offsets of its spans, for a binary search. */
+/* meta/agreed_types.c: encodes and searches tables of field types. A table begins with the offsets
+ * of its spans, which allows a binary search. */
 #include "meta/agreed_types.h"
 
 #include "base/pack.h"
@@ -188,7 +189,7 @@ struct tsm_str tsm_type_spans_agree(struct tsm_type_spans *shards, struct tsm_ar
 
 /* ---- the map --------------------------------------------------------------------------------- */
 
-/* Once it has begun, only the owners count: a group that has just joined has not told its level. */
+/* Once the map has types, only the owners count: a new group has reported no feature version. */
 bool tsm_types_are_mapped(const struct tsm_group_map *map, const struct tsm_placement *p)
 {
     for (size_t i = 0; i < map->ngroups; i++)

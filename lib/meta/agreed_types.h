@@ -1,52 +1,53 @@
 /*
- * meta/agreed_types.h: the types that the map gives to the fields of a split measurement.
+ * meta/agreed_types.h: the field types that the cluster map records for a split measurement.
  *
- * A table is a sorted list of spans, which is searched in its encoded form (docs/format/map.md). In
- * the map the spans of a field do not overlap. Groups report their shards in the same form.
+ * A span gives a field's type for a time range. A table is a sorted list of spans, searched in its
+ * encoded form (docs/format/map.md). In the map, a field's spans do not overlap. Groups report the
+ * types in their shards in the same form.
  */
 #ifndef TSM_META_AGREED_TYPES_H
 #define TSM_META_AGREED_TYPES_H
 
 #include "meta/meta_db.h"
 
-/* Types are bytes here: an enum tsm_type, or this. */
+/* A type is stored as a byte: an enum tsm_type, or TSM_TYPE_FREE for "no type". */
 enum { TSM_TYPE_FREE = 255 };
 
 struct tsm_type_span {
-    uint64_t policy;      /* its `created` */
-    struct tsm_str field; /* borrowed */
-    int64_t tmin, tmax;   /* inclusive */
+    uint64_t policy;      /* the retention policy, identified by its `created` member */
+    struct tsm_str field; /* the field's name, which the span does not own */
+    int64_t tmin, tmax;   /* the time range, including both ends */
     uint8_t type;
 };
 
-struct tsm_type_spans { /* in an arena */
+struct tsm_type_spans { /* a list that is allocated in an arena */
     struct tsm_type_span *items;
     size_t n, cap;
 };
 
 void tsm_type_spans_add(struct tsm_type_spans *l, struct tsm_type_span span, struct tsm_arena *a);
-/* Adds those of a table. False: it is malformed. */
+/* Appends the spans of an encoded table to l. Returns false if the table is malformed. */
 bool tsm_type_spans_decode(struct tsm_type_spans *l, struct tsm_str table, struct tsm_arena *a);
-/* Sorts the list. */
+/* Sorts l, and returns it encoded as a table. */
 struct tsm_str tsm_type_spans_encode(struct tsm_type_spans *l, struct tsm_arena *a);
-/* The table for these shards. A type holds up to the next one, and the first one also before it.
- * Times with two types get none. Sorts the list. */
+/* Sorts the spans that shards have reported, and returns the map's table for them. A type extends
+ * up to the field's next type, and the first also backwards. Times with two types get none. */
 struct tsm_str tsm_type_spans_agree(struct tsm_type_spans *shards, struct tsm_arena *a);
 
-/* For a table of the map: the one type of all times of `of`. */
+/* Returns the type that the map's table has for the whole span `of`, or TSM_TYPE_FREE. */
 uint8_t tsm_types_agreed(struct tsm_str table, const struct tsm_type_span *of);
-/* Another type than that of `of`, at one of its times. */
+/* Returns a type in the table that conflicts with the span `of`, or TSM_TYPE_FREE. */
 uint8_t tsm_types_other(struct tsm_str table, const struct tsm_type_span *of);
 bool tsm_types_have_field(struct tsm_str table, const struct tsm_type_span *of);
 
-/* Whether the levels of the groups let the map keep the types of this measurement. */
+/* Returns true if the groups' feature versions let the map record this measurement's types. */
 bool tsm_types_are_mapped(const struct tsm_group_map *map, const struct tsm_placement *p);
-/* Applies an edit TSM_MAP_TYPES. TSM_EMOVED: it is outdated. TSM_EQUERY: the table is malformed or
- * too large. */
+/* Applies a TSM_MAP_TYPES edit. Returns TSM_EMOVED if the edit is outdated, and TSM_EQUERY if its
+ * table is malformed or too large. */
 int tsm_types_edit(struct tsm_meta *m, const struct tsm_map_edit *e, uint64_t index,
                    struct tsm_err *err);
-/* When groups may have values that the map has not admitted. The caller sets a fence. The second
- * one returns whether there were any types. */
+/* These clear the recorded types, for when groups may hold values that the map has not admitted.
+ * The caller sets a fence. tsm_types_forget_all() returns true if any types were recorded. */
 void tsm_types_forget(struct tsm_placement *p);
 bool tsm_types_forget_all(struct tsm_meta *m);
 

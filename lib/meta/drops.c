@@ -1,4 +1,4 @@
-/* meta/drops.c: each group in the map has a list of names, DATABASE/ or DATABASE/POLICY. */
+/* meta/drops.c: lists each group's unconfirmed drops, as DATABASE/ or DATABASE/POLICY. */
 #include "meta/drops.h"
 
 #include <inttypes.h>

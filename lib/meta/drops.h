@@ -1,18 +1,17 @@
-/*
- * meta/drops.h: drops that a group has not confirmed. Until it has, it may take points for the
- * dropped database or policy, and would drop them with it. So the name cannot be created again.
- */
+/* meta/drops.h: tracks drops of databases and policies until the groups confirm them. Meanwhile the
+ * name cannot be reused: a lagging group could accept new points and then drop them. */
 #ifndef TSM_META_DROPS_H
 #define TSM_META_DROPS_H
 
 #include "meta/meta_db.h"
 
-/* Before the entry with this index drops a policy, or with rp empty the database. */
+/* Records an unconfirmed drop of a policy, or of the database if rp is empty. Call it before
+ * applying the raft entry `index`, which performs the drop. */
 void tsm_drops_note(struct tsm_meta *m, struct tsm_str database, struct tsm_str rp, uint64_t index);
-/* TSM_EMOVED: the name is not free yet. */
+/* Returns TSM_EMOVED if a group has yet to confirm a drop of this database or policy. */
 int tsm_drops_check(const struct tsm_meta *m, struct tsm_str database, struct tsm_str rp,
                     struct tsm_err *err);
-/* Applies an edit TSM_MAP_CONFIRM. */
+/* Applies a TSM_MAP_CONFIRM edit, by which a group confirms its drops. */
 void tsm_drops_confirm(struct tsm_group_map *map, const struct tsm_map_edit *e);
 
 #endif

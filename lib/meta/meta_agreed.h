@@ -1,19 +1,20 @@
-/* meta/meta_agreed.h: for a writer that cannot refuse a change, as its log has it already. */
+/* meta/meta_agreed.h: catalog changes that cannot be refused, as the raft log has them already. */
 #ifndef TSM_META_META_AGREED_H
 #define TSM_META_META_AGREED_H
 
 #include "meta/meta_db.h"
 
-/* In DIR/meta. The first says that a raft log belongs to the folders (cluster/recovery/folders.h).
- * tsm_meta_save() creates the second if that log is away, and so may have entries to replay. */
+/* These files are in DIR/meta. raft-position shows that the folders have a raft log
+ * (cluster/recovery/folders.h). tsm_meta_save() creates raft-bypassed if that log is absent, and so
+ * may have entries to replay. */
 #define TSM_META_POSITION "/raft-position"
 #define TSM_META_BYPASSED "/raft-bypassed"
 
-/* As tsm_meta_save(), but also where the link of meta/dense_guard.h cannot be made. Without the
- * link no new file is dense. */
+/* Saves the catalog like tsm_meta_save(), but succeeds even if the link of meta/dense_guard.h
+ * cannot be created. Without the link, no new file is dense. */
 int tsm_meta_save_agreed(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m,
                          struct tsm_err *err);
-/* Gives a new shard to a group without one. Restores of InfluxDB leave such groups. */
+/* Adds a shard to a shard group that has none, as a restore by InfluxDB may leave it. */
 void tsm_meta_add_shard(struct tsm_meta *m, struct tsm_shard_group *g);
 
 #endif

@@ -1,4 +1,4 @@
-/* meta/used_fields.c: lists stay packed, as only deletes read them. */
+/* meta/used_fields.c: keeps the lists of used fields encoded, as only deletes read them. */
 #include "meta/used_fields.h"
 
 #include "base/names.h"

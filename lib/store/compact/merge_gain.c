@@ -38,7 +38,7 @@ static double room_in(const struct tsm_reader *r, size_t key, size_t entry)
     return 1 - (double)n / TSM_BLOCK_POINTS;
 }
 
-static struct candidate survey(const struct tsm_reader *r, uint64_t blocks)
+static struct candidate sample_file(const struct tsm_reader *r, uint64_t blocks)
 {
     struct candidate c = {.weight = (double)(r->size + blocks * BLOCK_WEIGHT)};
     size_t n = r->nkeys < SAMPLE ? r->nkeys : SAMPLE;
@@ -59,7 +59,7 @@ static struct candidate survey(const struct tsm_reader *r, uint64_t blocks)
 }
 
 /* Whether no generation has files on both sides of the place before file i. */
-static bool is_border(const struct tsm_file_set *s, size_t i)
+static bool is_boundary(const struct tsm_file_set *s, size_t i)
 {
     return i == 0 || i == s->n || s->files[i - 1].name.generation != s->files[i].name.generation;
 }
@@ -86,7 +86,7 @@ static void try_merges(const struct tsm_compaction_view *v, const struct tsm_gai
             break;
         weight += c[i].weight;
         gain += gain_of(&v->overlaps, c, i, end);
-        if (!is_border(&v->set, i) || ++generations < rule->generations || gain < LEAST_GAIN)
+        if (!is_boundary(&v->set, i) || ++generations < rule->generations || gain < LEAST_GAIN)
             continue;
         double profit = c[i].profit + gain - (weight - gain) / rule->price;
         if (profit > c[end].profit) {
@@ -103,10 +103,10 @@ void tsm_merges_by_gain(const struct tsm_compaction_view *v, size_t from, size_t
         return;
     struct candidate *c = tsm_calloc(to + 1, sizeof *c);
     for (size_t i = from; i < to; i++)
-        c[i] = survey(v->readers[i], v->overlaps.blocks[i]);
+        c[i] = sample_file(v->readers[i], v->overlaps.blocks[i]);
     for (size_t end = from + 1; end <= to; end++) {
         c[end].profit = c[end - 1].profit;
-        if (is_border(&v->set, end))
+        if (is_boundary(&v->set, end))
             try_merges(v, rule, c, from, end);
     }
     for (size_t end = to; end > from; end -= c[end].inputs ? c[end].inputs : 1)

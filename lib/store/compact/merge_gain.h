@@ -12,10 +12,10 @@
 #include "store/compact/compaction_check.h"
 
 struct tsm_gain_rule {
-    unsigned generations; /* of a merge's inputs, at least; 2 or more */
-    unsigned price;       /* the output weighs less than so many times the gain */
-    size_t max_files;     /* of a merge's inputs */
-    uint64_t max_bytes;   /* the same */
+    unsigned generations; /* the minimum number of input generations; at least 2 */
+    unsigned price;       /* The output must weigh less than `price` times the gain. */
+    size_t max_files;     /* the maximum number of input files of a merge */
+    uint64_t max_bytes;   /* the maximum total size of the input files */
 };
 
 /* Chooses merges of whole generations among files [from, to), which are open and not evicted. Sets

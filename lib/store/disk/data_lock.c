@@ -1,4 +1,4 @@
-/* store/disk/data_lock.c: who gets the lock of a data directory next. */
+/* store/disk/data_lock.c: takes a data directory's lock, or reserves it for a waiting daemon. */
 #include "store/disk/data_lock.h"
 
 #include <stdio.h>

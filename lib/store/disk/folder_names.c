@@ -82,7 +82,7 @@ struct removal {
     bool removes; /* the other shards */
 };
 
-static int visit(struct removal *r, struct tsm_str db, struct tsm_str rp, struct tsm_err *err)
+static int walk(struct removal *r, struct tsm_str db, struct tsm_str rp, struct tsm_err *err)
 {
     struct tsm_names l;
     int rc = tsm_data_list(r->fs, r->dir, db, rp, &l, err);
@@ -90,7 +90,7 @@ static int visit(struct removal *r, struct tsm_str db, struct tsm_str rp, struct
         struct tsm_str name = tsm_str_of(l.names[i]), owner = db, policy = rp;
         uint64_t id;
         if (!rp.n)
-            rc = visit(r, db, name, err);
+            rc = walk(r, db, name, err);
         else if (!tsm_parse_uint(name, &id) || name.p[0] == '0')
             continue;
         else if (tsm_folder_find_owner(r->fs, r->dir, &r->meta, &owner, &policy, id))
@@ -108,10 +108,10 @@ int tsm_folder_remove_own(const struct tsm_fs *fs, const char *dir, struct tsm_s
     struct removal r = {.fs = fs, .dir = dir};
     int rc = tsm_meta_load(fs, dir, &r.meta, err);
     if (rc == TSM_OK)
-        rc = visit(&r, db, rp, err);
+        rc = walk(&r, db, rp, err);
     r.removes = true;
     if (rc == TSM_OK)
-        rc = r.shared ? visit(&r, db, rp, err) : tsm_data_remove(fs, dir, db, rp, err);
+        rc = r.shared ? walk(&r, db, rp, err) : tsm_data_remove(fs, dir, db, rp, err);
     tsm_meta_release(&r.meta);
     return rc;
 }

@@ -10,15 +10,15 @@
 
 #include "meta/meta_db.h"
 
-/* TSM_EQUERY: the database, or the policy if one is given, is not in m yet and could not have a
- * folder of its own. */
+/* Checks the name of a new database, and of a new policy unless rp is empty. Returns TSM_EQUERY if
+ * a name that is not in m yet could not have a folder of its own. */
 int tsm_folder_admit(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m,
                      struct tsm_str db, struct tsm_str rp, struct tsm_err *err);
-/* Whether the folder of this policy is listed under other names. */
+/* Returns true if the file system lists this policy's folder under a different spelling. */
 bool tsm_folder_is_alias(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                          struct tsm_str rp);
-/* For a shard that was found in the folder of *db and *rp. True: it is a live shard of another
- * policy that shares the folder. The names are then those of that policy, and belong to m. */
+/* Returns true if a shard found in the folder of *db and *rp is a live shard of another policy that
+ * shares the folder. *db and *rp are then set to the owner's names, which point into m. */
 bool tsm_folder_find_owner(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m,
                            struct tsm_str *db, struct tsm_str *rp, uint64_t shard);
 /* As tsm_data_remove(), but the shards that meta.db gives to other owners stay. */

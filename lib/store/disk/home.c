@@ -1,4 +1,4 @@
-/* store/disk/home.c: reads the notes in meta, data and wal. */
+/* store/disk/home.c: finds a data directory by the marker files in meta, data and wal. */
 #include "store/disk/home.h"
 
 #include <limits.h>

@@ -1,4 +1,4 @@
-/* store/disk/membership.c: the mark DIR/raft/peers. */
+/* store/disk/membership.c: writes and checks the marker file DIR/raft/peers. */
 #include "store/disk/membership.h"
 
 #include "base/alloc.h"

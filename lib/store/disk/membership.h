@@ -1,15 +1,15 @@
-/* store/disk/membership.h: only its group changes the points and the catalog of a member. */
+/* store/disk/membership.h: keeps offline tools from changing a group member's data or catalog. */
 #ifndef TSM_STORE_MEMBERSHIP_H
 #define TSM_STORE_MEMBERSHIP_H
 
 #include "sys/fs.h"
 
-/* Records whether the daemon that is stopping has peers. Tools need this only after a clean stop,
- * as they refuse an unflushed directory anyway. It needs no room on the disk. */
+/* Records whether the stopping daemon has peers; this needs no free disk space. Tools need the
+ * record only after a clean stop, as they refuse an unflushed directory anyway. */
 int tsm_membership_record(const struct tsm_fs *fs, const char *dir, bool has_peers,
                           struct tsm_err *err);
-/* A tool calls this before it writes or deletes points, or changes the catalog. TSM_ELOCKED: the
- * directory is that of a member with peers, whose group would undo the change. */
+/* Returns TSM_ELOCKED if dir belongs to a member with peers, whose group would undo any change. A
+ * tool calls this before it writes or deletes points, or changes the catalog. */
 int tsm_membership_check(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 
 #endif

@@ -1,4 +1,4 @@
-/* store/disk/misplaced.c: finds the parts of shards that lie under another name, and moves them. */
+/* store/disk/misplaced.c: finds and moves shards stored under the wrong database or policy. */
 #include "store/disk/misplaced.h"
 
 #include <strings.h>
@@ -23,34 +23,34 @@ static size_t trimmed_size(struct tsm_str name)
     return name.n;
 }
 
-/* The old file system cannot be asked. Beyond ASCII each has its own rules, so any names may be. */
-static bool may_be_one(struct tsm_str a, struct tsm_str b)
+/* Case folding differs between file systems, so any non-ASCII names may have collided. */
+static bool may_collide(struct tsm_str a, struct tsm_str b)
 {
     size_t n = trimmed_size(a);
     return (n == trimmed_size(b) && strncasecmp(a.p, b.p, n) == 0) ||
            (!is_ascii(a) && !is_ascii(b));
 }
 
-static bool is_twin(const struct tsm_database *d, const struct tsm_rp *p, struct tsm_str db,
-                    struct tsm_str rp)
+static bool collides(const struct tsm_database *d, const struct tsm_rp *p, struct tsm_str db,
+                     struct tsm_str rp)
 {
-    return may_be_one(d->name, db) && may_be_one(p->name, rp) &&
+    return may_collide(d->name, db) && may_collide(p->name, rp) &&
            !(tsm_str_eq(d->name, db) && tsm_str_eq(p->name, rp));
 }
 
 static bool may_be_database(const struct tsm_meta *m, struct tsm_str db)
 {
     for (size_t i = 0; i < m->ndatabases; i++)
-        if (may_be_one(m->databases[i].name, db))
+        if (may_collide(m->databases[i].name, db))
             return true;
     return false;
 }
 
-static bool has_twin(const struct tsm_meta *m, struct tsm_str db, struct tsm_str rp)
+static bool has_collision(const struct tsm_meta *m, struct tsm_str db, struct tsm_str rp)
 {
     for (size_t i = 0; i < m->ndatabases; i++)
         for (size_t j = 0; j < m->databases[i].nrps; j++)
-            if (is_twin(&m->databases[i], &m->databases[i].rps[j], db, rp))
+            if (collides(&m->databases[i], &m->databases[i].rps[j], db, rp))
                 return true;
     return false;
 }
@@ -62,7 +62,7 @@ static bool find_owner(const struct tsm_meta *m, struct tsm_str *db, struct tsm_
     struct tsm_database *d;
     struct tsm_rp *p;
     struct tsm_shard_group *g;
-    if (!tsm_meta_find_shard(m, shard, &d, &p, &g) || g->deleted_at || !is_twin(d, p, *db, *rp))
+    if (!tsm_meta_find_shard(m, shard, &d, &p, &g) || g->deleted_at || !collides(d, p, *db, *rp))
         return false;
     *db = d->name;
     *rp = p->name;
@@ -72,7 +72,7 @@ static bool find_owner(const struct tsm_meta *m, struct tsm_str *db, struct tsm_
 bool tsm_misplaced_is(const struct tsm_meta *m, struct tsm_str db, struct tsm_str rp,
                       uint64_t shard)
 {
-    return has_twin(m, db, rp) && find_owner(m, &db, &rp, shard);
+    return has_collision(m, db, rp) && find_owner(m, &db, &rp, shard);
 }
 
 struct search {
@@ -85,7 +85,7 @@ struct search {
     struct tsm_arena arena;
 };
 
-static int visit_shard(struct search *s, const char *path, struct tsm_str db, struct tsm_str rp,
+static int check_shard(struct search *s, const char *path, struct tsm_str db, struct tsm_str rp,
                        const char *name, struct tsm_err *err)
 {
     uint64_t id;
@@ -109,12 +109,12 @@ static int visit_shard(struct search *s, const char *path, struct tsm_str db, st
 }
 
 /* db and rp: the names on the way from the top to this folder, or empty. */
-static int visit(struct search *s, const char *folder, struct tsm_str db, struct tsm_str rp,
-                 struct tsm_err *err)
+static int walk(struct search *s, const char *folder, struct tsm_str db, struct tsm_str rp,
+                struct tsm_err *err)
 {
     struct tsm_names l;
     struct tsm_err failure;
-    if (rp.n ? !has_twin(s->meta, db, rp) : db.n && !may_be_database(s->meta, db))
+    if (rp.n ? !has_collision(s->meta, db, rp) : db.n && !may_be_database(s->meta, db))
         return TSM_OK;
     int rc = tsm_fs_list(s->fs, folder, &l, &failure);
     if (rc != TSM_OK && rc != TSM_ENOTFOUND && s->unlisted)
@@ -124,9 +124,9 @@ static int visit(struct search *s, const char *folder, struct tsm_str db, struct
     for (size_t i = 0; i < l.n && rc == TSM_OK; i++) {
         struct tsm_str name = tsm_str_of(l.names[i]);
         const char *path = tsm_arena_printf(&s->arena, "%s/%s", folder, l.names[i]);
-        rc = rp.n   ? visit_shard(s, path, db, rp, l.names[i], err)
-             : db.n ? visit(s, path, db, name, err)
-                    : visit(s, path, name, rp, err);
+        rc = rp.n   ? check_shard(s, path, db, rp, l.names[i], err)
+             : db.n ? walk(s, path, db, name, err)
+                    : walk(s, path, name, rp, err);
     }
     tsm_names_release(&l);
     return rc;
@@ -141,7 +141,7 @@ int tsm_misplaced_find(const struct tsm_fs *fs, const char *dir, const struct ts
     int rc = TSM_OK;
     for (size_t i = 0; i < sizeof tops / sizeof *tops && m->ndatabases && rc == TSM_OK; i++) {
         s.top = tsm_arena_printf(&s.arena, "%s/%s", dir, tops[i]);
-        rc = visit(&s, s.top, TSM_STR(""), TSM_STR(""), err);
+        rc = walk(&s, s.top, TSM_STR(""), TSM_STR(""), err);
     }
     tsm_arena_release(&s.arena);
     return rc;

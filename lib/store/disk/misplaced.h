@@ -9,25 +9,26 @@
 
 #include "meta/meta_db.h"
 
-/* Whether m gives this shard to another policy, which may have shared the folder of db and rp. */
+/* Returns true if m assigns the shard to another policy whose folder may collide with db/rp. */
 bool tsm_misplaced_is(const struct tsm_meta *m, struct tsm_str db, struct tsm_str rp,
                       uint64_t shard);
 
 struct tsm_misplaced {
-    const char *path, *home; /* where it is, and where it belongs */
-    bool taken;              /* home exists, too */
-    const char *message;     /* with advice */
+    const char *path, *home; /* the current path and the correct path */
+    bool taken;              /* True if the correct path already exists. */
+    const char *message;     /* a description of the problem, with advice for the operator */
 };
 typedef int tsm_misplaced_fn(void *ctx, const struct tsm_misplaced *found, struct tsm_err *err);
-/* Ends with the first error of each(). A folder that cannot be listed must not stop the other
- * databases: it is skipped, and its error goes to `unlisted`, which may be NULL. */
+/* Calls each() for every misplaced part of a shard, and stops at its first error. A folder that
+ * cannot be listed is skipped, and its error is stored in `unlisted`, which may be NULL. */
 int tsm_misplaced_find(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m,
                        tsm_misplaced_fn *each, void *ctx, struct tsm_err *unlisted,
                        struct tsm_err *err);
-/* TSM_EIO if anything is misplaced, and missing at its home. */
+/* Returns TSM_EIO if a part of a shard is misplaced, and missing at its correct path. */
 int tsm_misplaced_refuse(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m,
                          struct tsm_err *err);
-/* Moves it home, durably; TSM_EEXISTS if that is taken. The caller holds the directory's lock. */
+/* Durably moves found->path to found->home, or returns TSM_EEXISTS if the target exists. The caller
+ * holds the data directory's lock. */
 int tsm_misplaced_move(const struct tsm_fs *fs, const struct tsm_misplaced *found,
                        struct tsm_err *err);
 

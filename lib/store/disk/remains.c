@@ -1,4 +1,4 @@
-/* store/disk/remains.c: asks the index first, then the times in the blocks. */
+/* store/disk/remains.c: searches for undeleted values, first by the index and then in blocks. */
 #include "store/disk/remains.h"
 
 #include "base/banned.h"

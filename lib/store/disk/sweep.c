@@ -1,4 +1,4 @@
-/* store/disk/sweep.c: looks through the folders of all shards for what removals have left. */
+/* store/disk/sweep.c: scans all shard folders for the leftovers of unfinished removals. */
 #include "store/disk/sweep.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 /*
- * store/engine/engine_admit.c: keeps a point out of the log if a failing delete decides about its
- * type. In the log it would hold up all later entries (tsm_engine_wait_for_types()).
- *
- * The types come from a reader, as the writer may not have opened the shard.
+ * store/engine/engine_admit.c: rejects a point before it is logged if its field type depends on a
+ * delete that keeps failing. Once logged, it would block all later entries
+ * (tsm_engine_wait_for_types()). Types come from a reader, as the writer may not have opened the
+ * shard.
  */
 #include "store/engine/engine_fence.h"
 

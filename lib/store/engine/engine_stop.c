@@ -1,8 +1,8 @@
 /*
- * store/engine/engine_stop.c: shards of a daemon whose logged points its start could not take.
+ * store/engine/engine_stop.c: stops a shard whose logged points cannot be replayed at startup.
  *
- * Such a shard is stopped. It is not read, as its files lack points. Nor is it flushed: at the next
- * start the old log would win over the newer files. All other shards go on.
+ * A stopped shard is not read, as its files lack points. Nor is it flushed: at the next start the
+ * old log would override the newer files. All other shards keep working.
  */
 #include "store/engine/engine_impl.h"
 

@@ -1,4 +1,4 @@
-/* store/engine/flush_batch.c: the shards of a batch are on the disk of the first one. */
+/* store/engine/flush_batch.c: batches the shards of a flush that share the first shard's disk. */
 #include "store/engine/flush_batch.h"
 
 #include <errno.h>

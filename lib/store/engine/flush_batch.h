@@ -11,23 +11,23 @@
 #include "store/engine/flush.h"
 #include "store/engine/flush_file.h"
 
-/* Zeroed it is empty. It must not move. */
+/* A zeroed struct is an empty batch. A batch in use must not be moved in memory. */
 struct tsm_flush_batch {
-    struct tsm_fs unsynced; /* the table of the flush, but fsync does nothing */
-    uint64_t disk;          /* 0: fd is not open */
+    struct tsm_fs unsynced; /* the flush's file operations, with fsync disabled */
+    uint64_t disk;          /* the id of the batch's disk, or 0 if fd is not open */
     int fd;
     struct tsm_flush_waiting files;
     struct tsm_flush_member {
         uint32_t shard;
-        bool whole; /* all its files are written; the caller sets it */
+        bool whole; /* The caller sets this once all files of the shard are written. */
     } * members;
     size_t n, cap;
 };
 
-/* Call it before anything is written for the shard. False: that needs its own fsyncs. */
+/* Adds a shard before its files are written. Returns false if the shard needs its own fsyncs. */
 bool tsm_flush_batch_join(struct tsm_flush_batch *b, const struct tsm_flush *f, uint32_t shard);
-/* Installs the files, takes the whole shards out of f->left, and empties the batch. After a failure
- * all stay there, and no temporary file is left. */
+/* Installs the files, clears f->left for the completely written shards, and empties the batch.
+ * After a failure, all its shards stay in f->left, and no temporary file remains. */
 int tsm_flush_batch_commit(struct tsm_flush_batch *b, struct tsm_flush *f, struct tsm_err *err);
 
 #endif

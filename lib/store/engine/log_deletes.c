@@ -1,4 +1,5 @@
-/* store/engine/log_deletes.c: sorted by key and time, as deleted rows have one each. */
+/* store/engine/log_deletes.c: sorts a WAL's deletes by key and time for binary search, as there may
+ * be one for each deleted row. */
 #include "store/engine/log_deletes.h"
 
 #include "base/alloc.h"

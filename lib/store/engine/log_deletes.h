@@ -14,26 +14,26 @@
 struct tsm_log_deletes {
     struct tsm_log_delete {
         struct tsm_tombstone range;
-        size_t place;  /* in the log */
-        int64_t reach; /* the largest tmax of its key up to here */
+        size_t place;  /* the position among the log's deletes, from 0 */
+        int64_t reach; /* the largest tmax among this item and earlier items of its key */
     } * items;
     size_t n, cap;
-    size_t passed; /* by the second pass, which counts them */
+    size_t passed; /* the number of deletes that the second pass has seen; the caller counts */
     struct tsm_arena arena;
 };
 
 int tsm_log_deletes_add(void *deletes, struct tsm_str key, int64_t tmin, int64_t tmax,
                         struct tsm_err *err);
-/* Ends the first pass. */
+/* Sorts the collected deletes. Call it between the two passes over the log. */
 void tsm_log_deletes_sort(struct tsm_log_deletes *d);
 
-/* Returns the values that stay: `values` itself, or a copy in `room`. */
+/* Returns the values that no later delete removes: `values` itself, or a copy in `room`. */
 const struct tsm_values *tsm_log_deletes_filter(const struct tsm_log_deletes *d, struct tsm_str key,
                                                 const struct tsm_values *values,
                                                 struct tsm_values *room);
-/* The same in place. */
+/* Removes from `points` the values that a later delete in the log covers. */
 void tsm_log_deletes_filter_points(const struct tsm_log_deletes *d, struct tsm_points *points);
-/* Ends the second pass. TSM_EIO: it has met other deletes than the first. */
+/* Returns TSM_EIO if the two passes over the log saw different numbers of deletes. */
 int tsm_log_deletes_check(const struct tsm_log_deletes *d, const char *dir, struct tsm_err *err);
 void tsm_log_deletes_release(struct tsm_log_deletes *d);
 

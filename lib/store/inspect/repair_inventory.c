@@ -1,5 +1,5 @@
-/* store/inspect/repair_inventory.c: files that differ from the inventory come from a backup, or are
- * given up. */
+/* store/inspect/repair_inventory.c: restores files that differ from the inventory from a backup, or
+ * records them as lost. */
 #include <errno.h>
 
 #include "base/alloc.h"
@@ -15,9 +15,9 @@
 #include "base/banned.h"
 
 enum { LOCK_WAIT_MS = 5000 }; /* a daemon may be looking at the shard */
-#define COMING "repair.tmp"
+#define TEMPORARY "repair.tmp"
 
-static int tell(struct tsm_repair *r, struct tsm_repaired what, struct tsm_err *err)
+static int report(struct tsm_repair *r, struct tsm_repaired what, struct tsm_err *err)
 {
     what.cause = tsm_repair_cause(what.path, what.cause);
     what.lost_tmin = INT64_MAX;
@@ -25,15 +25,16 @@ static int tell(struct tsm_repair *r, struct tsm_repaired what, struct tsm_err *
     return tsm_repair_tell(r, &what, err);
 }
 
-static int tell_file(struct tsm_repair *r, struct tsm_inventory *v, const struct tsm_listed_file *f,
-                     struct tsm_repaired what, struct tsm_err *err)
+static int report_file(struct tsm_repair *r, struct tsm_inventory *v,
+                       const struct tsm_listed_file *f, struct tsm_repaired what,
+                       struct tsm_err *err)
 {
     struct tsm_err fault;
     tsm_inventory_fault(v, f, &fault);
     what.path = tsm_inventory_path(v, f->name);
     what.cause = fault.msg;
     r->files += f->state == TSM_LISTED_MISSING;
-    return tell(r, what, err);
+    return report(r, what, err);
 }
 
 static bool is_lost(const struct tsm_listed_file *f)
@@ -59,8 +60,8 @@ static int lock_files(const struct tsm_repair *r, const char *folder, struct tsm
 }
 
 /* Checks the folder, and reads each file that has not been reported. */
-static int survey(const struct tsm_repair *r, const char *folder, struct tsm_inventory *v,
-                  struct tsm_err *err)
+static int check_files(const struct tsm_repair *r, const char *folder, struct tsm_inventory *v,
+                       struct tsm_err *err)
 {
     int rc = tsm_inventory_check(r->fs, folder, v, err);
     for (size_t i = 0; i < v->n && rc == TSM_OK; i++)
@@ -73,8 +74,8 @@ static int survey(const struct tsm_repair *r, const char *folder, struct tsm_inv
 
 /* ---- the journal ----------------------------------------------------------------------------- */
 
-static int start_anew(struct tsm_repair *r, const struct tsm_inventory *old, const char *cause,
-                      struct tsm_err *err)
+static int recreate_journal(struct tsm_repair *r, const struct tsm_inventory *old,
+                            const char *cause, struct tsm_err *err)
 {
     struct tsm_inventory v = {0};
     struct tsm_shard_lock lock = {0};
@@ -100,7 +101,7 @@ static int start_anew(struct tsm_repair *r, const struct tsm_inventory *old, con
         .warning = "it starts anew from the folder, so files may be lost unnoticed; "
                    "tsm-inspect diff compares with a backup"};
     r->files++;
-    rc = rc == TSM_OK ? tell(r, what, err) : rc;
+    rc = rc == TSM_OK ? report(r, what, err) : rc;
     tsm_shard_lock_release(&lock);
     tsm_inventory_release(&v);
     tsm_free(aside);
@@ -149,7 +150,7 @@ static int install(const struct tsm_repair *r, const struct tsm_repair_wish *w, 
     return rc;
 }
 
-/* An old copy of the folder may have the inputs of the file that comes back. Beside it they would be
+/* An old copy of the folder may have the inputs of the restored file. Beside it they would be
  * adopted, and bring back deleted points. */
 static int remove_outdated(struct tsm_repair *r, const struct tsm_repair_wish *w,
                            struct tsm_err *err)
@@ -168,15 +169,15 @@ static int remove_outdated(struct tsm_repair *r, const struct tsm_repair_wish *w
             .kept_as = aside,
             .cause = "the file is not in the inventory",
             .warning = "it seems to be from before a compaction; if not, export and ingest it"};
-        rc = rc == TSM_OK ? tell(r, what, err) : rc;
+        rc = rc == TSM_OK ? report(r, what, err) : rc;
         tsm_free(aside);
     }
     return rc;
 }
 
 /* TSM_ENOTFOUND: the backup has no intact copy. */
-static int bring_back(struct tsm_repair *r, struct tsm_repair_wish *w, char **aside,
-                      struct tsm_err *err)
+static int fetch_and_install(struct tsm_repair *r, struct tsm_repair_wish *w, char **aside,
+                             struct tsm_err *err)
 {
     struct tsm_inventory *v = w->inventory;
     struct tsm_shard_lock lock = {0};
@@ -185,7 +186,7 @@ static int bring_back(struct tsm_repair *r, struct tsm_repair_wish *w, char **as
     int rc = r->dry_run || !tsm_fs_exists(r->fs, v->folder) ? r->find(r->backup, w, err) : TSM_OK;
     if (rc != TSM_OK || r->dry_run || (rc = lock_files(r, v->folder, &lock, err)) != TSM_OK)
         return rc;
-    w->to = tsm_inventory_path(v, COMING);
+    w->to = tsm_inventory_path(v, TEMPORARY);
     rc = r->find(r->backup, w, err);
     if (rc == TSM_OK && !w->file->digest)
         rc = w->whole ? tsm_repair_tsm(r, w->to, false, &damaged, err)
@@ -210,11 +211,11 @@ static int restore_file(struct tsm_repair *r, struct tsm_inventory *v,
     struct tsm_repair_wish w = {.inventory = v, .file = f};
     struct tsm_err cause;
     char *aside = NULL;
-    int rc = bring_back(r, &w, &aside, &cause);
+    int rc = fetch_and_install(r, &w, &aside, &cause);
     struct tsm_repaired what = {.kept_as = aside};
     if (rc == TSM_OK) {
         what.warning = f->digest ? NULL : "its digest is not known, so name and size have decided";
-        rc = tell_file(r, v, f, what, err);
+        rc = report_file(r, v, f, what, err);
     } else if (rc != TSM_ENOTFOUND) {
         tsm_err_set(err, rc, "%s", cause.msg);
     } else if (r->accept_loss || (is_tail(f) && f->state != TSM_LISTED_MISSING)) {
@@ -223,7 +224,7 @@ static int restore_file(struct tsm_repair *r, struct tsm_inventory *v,
         what.state = TSM_REPAIR_IMPOSSIBLE;
         what.warning = tsm_arena_printf(&v->arena, "%s; try another backup, or add --accept-loss",
                                         cause.msg);
-        rc = tell_file(r, v, f, what, err);
+        rc = report_file(r, v, f, what, err);
     }
     tsm_free(aside);
     return rc;
@@ -242,7 +243,7 @@ static int take_older(struct tsm_repair *r, struct tsm_inventory *v,
                       const struct tsm_listed_file *f, struct tsm_err *err)
 {
     struct tsm_repair_wish w = {
-        .inventory = v, .file = f, .to = tsm_inventory_path(v, COMING), .older = true};
+        .inventory = v, .file = f, .to = tsm_inventory_path(v, TEMPORARY), .older = true};
     struct tsm_fs_stat own = {0}, copy = {0};
     const char *path = tsm_inventory_path(v, f->name);
     bool damaged = false, there;
@@ -288,7 +289,7 @@ static int restore_older(struct tsm_repair *r, const char *folder, struct tsm_er
 static int restore_files(struct tsm_repair *r, const char *folder, struct tsm_err *err)
 {
     struct tsm_inventory v;
-    int rc = survey(r, folder, &v, err);
+    int rc = check_files(r, folder, &v, err);
     for (size_t i = 0; i < v.n && rc == TSM_OK; i++) {
         struct tsm_listed_file *f = &v.files[i];
         bool damaged = false;
@@ -313,7 +314,7 @@ int tsm_repair_listed_first(struct tsm_repair *r, const char *folder, bool *list
     int rc = tsm_survey_begin(r->fs, folder, &v, &cause);
     *listed = v.id || (v.path && r->find && !r->dry_run);
     if (rc == TSM_ECORRUPT)
-        rc = start_anew(r, &v, cause.msg, err);
+        rc = recreate_journal(r, &v, cause.msg, err);
     else if (rc != TSM_OK)
         tsm_err_set(err, rc, "%s", cause.msg);
     else if (*listed && !r->dry_run)
@@ -324,7 +325,7 @@ int tsm_repair_listed_first(struct tsm_repair *r, const char *folder, bool *list
 
 /* ---- what no backup has ---------------------------------------------------------------------- */
 
-static struct tsm_repaired fate_of(const struct tsm_repair *r, const struct tsm_listed_file *f)
+static struct tsm_repaired loss_outcome(const struct tsm_repair *r, const struct tsm_listed_file *f)
 {
     bool stays = f->state == TSM_LISTED_CHANGED;
     if (!r->accept_loss)
@@ -337,19 +338,19 @@ static struct tsm_repaired fate_of(const struct tsm_repair *r, const struct tsm_
                                                     : NULL};
 }
 
-static int tell_losses(struct tsm_repair *r, struct tsm_inventory *v, struct tsm_err *err)
+static int report_losses(struct tsm_repair *r, struct tsm_inventory *v, struct tsm_err *err)
 {
     int rc = TSM_OK;
     for (size_t i = 0; i < v->n && rc == TSM_OK; i++)
         if (is_lost(&v->files[i]))
-            rc = tell_file(r, v, &v->files[i], fate_of(r, &v->files[i]), err);
+            rc = report_file(r, v, &v->files[i], loss_outcome(r, &v->files[i]), err);
     for (size_t i = 0; i < v->unlisted.n && rc == TSM_OK; i++) {
         struct tsm_repaired what = {
             .path = tsm_inventory_path(v, v->unlisted.names[i]),
             .state = r->accept_loss ? TSM_REPAIR_WHOLE : TSM_REPAIR_IMPOSSIBLE,
             .cause = "the file is not in the inventory",
             .warning = r->accept_loss ? NULL : "move it away, or list it by --accept-loss"};
-        rc = tell(r, what, err);
+        rc = report(r, what, err);
     }
     return rc;
 }
@@ -377,7 +378,7 @@ static bool has_losses(const struct tsm_inventory *v)
 }
 
 /* Looks once more, under the locks. Deletes that files have missed stay due. */
-static int give_up(struct tsm_repair *r, const char *folder, struct tsm_err *err)
+static int accept_losses(struct tsm_repair *r, const char *folder, struct tsm_err *err)
 {
     struct tsm_shard_lock lock = {0};
     struct tsm_inventory v = {0};
@@ -385,7 +386,7 @@ static int give_up(struct tsm_repair *r, const char *folder, struct tsm_err *err
     if (rc == TSM_OK)
         rc = tsm_delete_lock_take(r->fs, folder, r->holder, &lock.deletes, err);
     if (rc == TSM_OK)
-        rc = survey(r, folder, &v, err);
+        rc = check_files(r, folder, &v, err);
     for (size_t i = 0; i < v.n && rc == TSM_OK; i++) {
         struct tsm_listed_file *f = &v.files[i];
         if (!is_lost(f))
@@ -396,7 +397,7 @@ static int give_up(struct tsm_repair *r, const char *folder, struct tsm_err *err
     if (rc == TSM_OK)
         rc = tsm_influx_index_reset(r->fs, folder, err);
     if (rc == TSM_OK)
-        rc = tell_losses(r, &v, err);
+        rc = report_losses(r, &v, err);
     if (rc == TSM_OK && has_losses(&v))
         rc = tsm_inventory_accept_loss(&v, err);
     tsm_shard_lock_release(&lock);
@@ -413,10 +414,10 @@ static int catch_up(struct tsm_repair *r, struct tsm_inventory *v, struct tsm_er
     if (!r->dry_run && tsm_parse_uint(tsm_str_of(strrchr(v->path, '/') + 1), &shard))
         rc = r->catch_up(r->fs, v->folder, shard, r->holder, &cause);
     if (rc == TSM_ECORRUPT)
-        return tell(r,
-                    (struct tsm_repaired){
-                        .path = v->folder, .state = TSM_REPAIR_IMPOSSIBLE, .cause = cause.msg},
-                    err);
+        return report(r,
+                      (struct tsm_repaired){
+                          .path = v->folder, .state = TSM_REPAIR_IMPOSSIBLE, .cause = cause.msg},
+                      err);
     if (rc != TSM_OK)
         return tsm_err_set(err, rc, "%s", cause.msg);
     struct tsm_inventory now;
@@ -426,7 +427,7 @@ static int catch_up(struct tsm_repair *r, struct tsm_inventory *v, struct tsm_er
         bool due = !r->dry_run && f && f->state == TSM_LISTED_STALE;
         struct tsm_repaired what = {.state = due ? TSM_REPAIR_IMPOSSIBLE : TSM_REPAIR_WHOLE};
         if (v->files[i].state == TSM_LISTED_STALE)
-            rc = tell_file(r, v, &v->files[i], what, err);
+            rc = report_file(r, v, &v->files[i], what, err);
     }
     tsm_inventory_release(&now);
     return rc;
@@ -435,9 +436,10 @@ static int catch_up(struct tsm_repair *r, struct tsm_inventory *v, struct tsm_er
 int tsm_repair_listed_last(struct tsm_repair *r, const char *folder, struct tsm_err *err)
 {
     struct tsm_inventory v;
-    int rc = survey(r, folder, &v, err);
+    int rc = check_files(r, folder, &v, err);
     if (rc == TSM_OK && has_losses(&v))
-        rc = r->accept_loss && !r->dry_run ? give_up(r, folder, err) : tell_losses(r, &v, err);
+        rc = r->accept_loss && !r->dry_run ? accept_losses(r, folder, err)
+                                           : report_losses(r, &v, err);
     if (rc == TSM_OK && v.nmissed && r->catch_up)
         rc = catch_up(r, &v, err);
     tsm_inventory_release(&v);

@@ -1,4 +1,4 @@
-/* store/inspect/survey.c: tells damage from a missing permission or a transient error. */
+/* store/inspect/survey.c: distinguishes damage from missing permissions and transient errors. */
 #include "store/inspect/survey.h"
 
 #include <errno.h>

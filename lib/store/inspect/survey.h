@@ -1,14 +1,14 @@
-/* store/inspect/survey.h: what verify and repair ask of the inventory of a shard. */
+/* store/inspect/survey.h: the inventory checks that verify and repair share. */
 #ifndef TSM_STORE_SURVEY_H
 #define TSM_STORE_SURVEY_H
 
 #include "store/inventory/inventory.h"
 
-/* As tsm_inventory_check(). TSM_ECORRUPT: the journal itself is damaged. */
+/* Works like tsm_inventory_check(), but returns TSM_ECORRUPT if the journal itself is damaged. */
 int tsm_survey_begin(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v,
                      struct tsm_err *err);
-/* As tsm_inventory_read_file(), but it also reads a stale file. Any other error than TSM_ECORRUPT
- * says nothing about the file. */
+/* Works like tsm_inventory_read_file(), but also reads a stale file. Only TSM_ECORRUPT means that
+ * the file is damaged; other errors mean that the check could not be made. */
 int tsm_survey_read(struct tsm_inventory *v, struct tsm_listed_file *f, struct tsm_err *err);
 
 #endif

@@ -1,4 +1,4 @@
-/* store/inspect/verify_inventory.c: missing and changed files, and what other programs have done. */
+/* store/inspect/verify_inventory.c: reports missing, changed, unlisted and adopted files. */
 #include "store/inspect/verify_inventory.h"
 
 #include "base/alloc.h"
@@ -7,7 +7,8 @@
 #include "store/inspect/verify_tsm.h"
 #include "base/banned.h"
 
-static int overhear(void *ctx, enum tsm_finding kind, const char *line, struct tsm_err *err)
+static int intercept_finding(void *ctx, enum tsm_finding kind, const char *line,
+                             struct tsm_err *err)
 {
     struct tsm_verify_listed *l = ctx;
     for (size_t i = 0; i < l->inventory.n && kind != TSM_FINDING_NOTE; i++) {
@@ -28,7 +29,7 @@ int tsm_verify_listed_begin(struct tsm_verify_listed *l, struct tsm_verify *v, c
     if (rc != TSM_OK && !l->inventory.lost)
         tsm_inventory_release(&l->inventory);
     l->named = tsm_calloc(l->inventory.n + 1, sizeof *l->named);
-    v->report = overhear;
+    v->report = intercept_finding;
     v->ctx = l;
     if (rc == TSM_ECORRUPT)
         return tsm_verify_report(v, TSM_FINDING_FAULT, err, "%s; tsm-inspect repair starts it anew",

@@ -9,11 +9,11 @@
 struct tsm_verify_listed {
     struct tsm_verify *v, outer;
     struct tsm_inventory inventory;
-    bool *named; /* for each listed file: some finding has named it */
+    bool *named; /* for each file of the inventory, true if a finding has reported it */
 };
 
-/* The other checks of the folder run between the two. A file in which they find a fault is not
- * reported again. The end follows also after an error, rc, and then returns that. */
+/* Call these before and after the folder's other checks, so that no faulty file is reported twice.
+ * Call tsm_verify_listed_end() even after an error: pass the error as rc, and it is returned. */
 int tsm_verify_listed_begin(struct tsm_verify_listed *l, struct tsm_verify *v, const char *folder,
                             struct tsm_err *err);
 int tsm_verify_listed_end(struct tsm_verify_listed *l, int rc, struct tsm_err *err);

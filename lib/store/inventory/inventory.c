@@ -1,4 +1,4 @@
-/* store/inventory/inventory.c: the state of an inventory, and the items that change it. */
+/* store/inventory/inventory.c: keeps an inventory in memory, and applies journal items to it. */
 #include "store/inventory/inventory_impl.h"
 
 #include <inttypes.h>

@@ -1,14 +1,14 @@
 /*
- * store/inventory/inventory.h: the inventory says which data files, tails and tombstones a shard has,
- * with size and digest as they were written. A folder is only checked against it.
+ * store/inventory/inventory.h: an inventory lists a shard's data files, tails and tombstone files,
+ * with their sizes and digests as written. The shard's folder is checked against this list.
  *
- * It is a journal of edits, DIR/meta/inventory/DB/RP/SHARD (docs/format/inventory.md). An edit is
- * announced before its files change, and recorded afterwards. In between, both states of these
- * files are valid. So readers need no lock, and a crash raises no alarm.
+ * The inventory is a journal of edits, DIR/meta/inventory/DB/RP/SHARD (docs/format/inventory.md).
+ * An edit is announced before its files change, and recorded afterwards. In between, both states of
+ * the files are valid, so readers need no lock and a crash is not mistaken for damage.
  *
- * Whoever edits holds the shard's delete.lock (store/disk/shard_lock.h), except a flush, which only
- * adds files. A shard gets its inventory with the first edit or adoption. A folder whose path is
- * not DIR/data/DB/RP/SHARD has none: all functions then succeed without it.
+ * An edit requires the shard's delete.lock (store/disk/shard_lock.h), except a flush, which only
+ * adds files. The first edit or adoption creates the inventory. A folder whose path is not
+ * DIR/data/DB/RP/SHARD has no inventory, and all functions then succeed without one.
  */
 #ifndef TSM_STORE_INVENTORY_H
 #define TSM_STORE_INVENTORY_H
@@ -22,12 +22,12 @@
 #define TSM_INVENTORY_LOST "the inventory is damaged, so files may be missing"
 
 enum tsm_listed_state {
-    TSM_LISTED_INTACT, /* as far as it was checked */
-    /* The rest is damage. */
+    TSM_LISTED_INTACT, /* The checks made so far have found no damage. */
+    /* All following states count as damage. */
     TSM_LISTED_MISSING,
     TSM_LISTED_CHANGED,
     TSM_LISTED_UNREADABLE,
-    TSM_LISTED_STALE, /* a data file that is back, and has missed deletes */
+    TSM_LISTED_STALE, /* The data file is back, but missed deletes while it was damaged. */
 };
 
 struct tsm_listed_file {
@@ -35,13 +35,13 @@ struct tsm_listed_file {
     uint64_t size;
     uint64_t digest; /* XXH3-64; 0: the file was adopted, and has not been read yet */
     enum tsm_listed_state state;
-    bool noted;       /* the journal says that it was found damaged */
-    uint64_t version; /* of the inventory, before the line that has listed it */
+    bool noted;       /* True if the journal records the file as damaged. */
+    uint64_t version; /* the inventory's version before the journal line that added the file */
 };
 
 enum tsm_inventory_verb { TSM_INVENTORY_FLUSH, TSM_INVENTORY_WRITE, TSM_INVENTORY_REMOVE };
 
-/* A file of an edit that is announced, and not recorded. */
+/* A file is pending while its edit is announced, but not yet recorded as complete. */
 struct tsm_pending_file {
     const char *name;
     enum tsm_inventory_verb verb;
@@ -49,17 +49,18 @@ struct tsm_pending_file {
 
 /* A delete that could not be applied to a damaged file. */
 struct tsm_missed_delete {
-    const char *name;         /* of the data file */
-    struct tsm_str statement; /* as in struct tsm_delete */
+    const char *name;         /* the name of the data file */
+    struct tsm_str statement; /* the delete's statement, as in struct tsm_delete */
 };
 
 struct tsm_name_list {
     const char **names;
     size_t n, cap;
 };
-void tsm_name_list_add(struct tsm_name_list *l, const char *name); /* which is not copied */
+void tsm_name_list_add(struct tsm_name_list *l, const char *name); /* The name is not copied. */
 
-/* Files that programs without an inventory leave. The journal has these numbers. */
+/* A trace is a file whose change shows that influxd or an older release has worked on a shard. The
+ * journal stores these numbers. */
 enum tsm_trace {
     TSM_TRACE_LOCK,
     TSM_TRACE_FIELDS,
@@ -70,32 +71,33 @@ enum tsm_trace {
     TSM_TRACES,
 };
 
-/* A zeroed struct is empty. Texts are in the arena. */
+/* A zeroed struct is an empty inventory. All its strings are allocated in `arena`. */
 struct tsm_inventory {
     const struct tsm_fs *fs;
     const char *folder;
-    const char *dir, *path; /* data directory and journal; NULL: the folder can have no inventory */
-    uint64_t id;            /* drawn when the inventory begins; 0: there is none yet */
-    uint64_t version;       /* rises with every line of the journal */
-    bool lossy;             /* an operator has given up points, which other members may have */
-    struct tsm_listed_file *files; /* ascending by name */
+    /* the data directory and the journal's path; NULL if the folder can have no inventory */
+    const char *dir, *path;
+    uint64_t id;      /* an id chosen at creation, or 0 if there is no inventory yet */
+    uint64_t version; /* a counter that rises with every line of the journal */
+    bool lossy;       /* True if an operator has accepted a loss of points, which peers may have. */
+    struct tsm_listed_file *files; /* the shard's files, sorted by name */
     size_t n, cap;
     struct tsm_pending_file *pending;
     size_t npending, cappending;
     struct tsm_missed_delete *missed;
     size_t nmissed, capmissed;
-    struct tsm_name_list vanished; /* removed by another program; nobody has logged them yet */
-    uint64_t traces[TSM_TRACES];   /* their digests; 0: there was none */
-    size_t bytes;                  /* of the journal */
-    bool torn;                     /* its last line has no end */
-    bool lost;     /* it is damaged, or has begun anew after that, and no repair has run since */
-    bool adopted;  /* it has begun with whatever was in the folder, and was never rewritten */
-    bool anchored; /* it has removed a file, so its name is durable */
+    struct tsm_name_list vanished; /* files that another program removed, not yet logged */
+    uint64_t traces[TSM_TRACES];   /* the digest of each trace file, or 0 if it was absent */
+    size_t bytes;                  /* the size of the journal */
+    bool torn;                     /* True if the journal's last line is incomplete. */
+    bool lost;     /* True if the journal is damaged, or was recreated, and awaits a repair. */
+    bool adopted;  /* True if the journal began as a folder listing, and was never rewritten. */
+    bool anchored; /* The journal records a removal, so its directory entry was fsynced. */
 
-    /* Results of tsm_inventory_check(): */
-    bool replicated; /* known only if something differs */
-    bool touched;    /* a member's file is newer than the journal, so all of it was read */
-    size_t damaged;  /* listed files that are not intact */
+    /* tsm_inventory_check() sets the following members. */
+    bool replicated; /* True on a member with peers; set only if the check found a difference. */
+    bool touched;    /* True if a replicated file was newer than the journal, and so was reread. */
+    size_t damaged;  /* the number of listed files that are not intact */
     struct tsm_name_list unlisted; /* files that no edit has made, and that are not adopted */
     struct tsm_buf adoption;       /* the edit that tsm_inventory_recover() would record */
     struct tsm_arena arena;
@@ -105,45 +107,45 @@ struct tsm_inventory {
 
 int tsm_inventory_load(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v,
                        struct tsm_err *err);
-/* Loads it, and compares the folder: names, sizes, and the digests of tombstones. Damage is a
- * result, not an error. Outside of a group, v shows the changes of other programs as adopted.
- * Nothing is written. */
+/* Loads the inventory, and compares the folder's names, sizes and tombstone digests with it. Damage
+ * is reported in v, not as an error. Except on a member with peers, v shows the changes of other
+ * programs as adopted. Nothing is written. */
 int tsm_inventory_check(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v,
                         struct tsm_err *err);
 void tsm_inventory_release(struct tsm_inventory *v);
 
 struct tsm_listed_file *tsm_inventory_find(const struct tsm_inventory *v, const char *name);
-/* The data file or tail whose name begins as this one does, up to the dot; or NULL. */
+/* Returns the listed data file or tail that matches `name` up to the dot, or NULL. */
 struct tsm_listed_file *tsm_inventory_data_file(const struct tsm_inventory *v, const char *name);
-/* The same for the tombstone file. */
+/* Returns the listed tombstone file that matches `name` up to the dot, or NULL. */
 struct tsm_listed_file *tsm_inventory_tombstone(const struct tsm_inventory *v, const char *name);
-/* Whether an inventory lists files of such a name. */
+/* Returns true if `name` is a valid name for a data file, a tail or a tombstone file. */
 bool tsm_inventory_is_name(const char *name);
 bool tsm_inventory_is_tombstone(const char *name);
-/* Whether, by their names, a compaction may have made the listed file out of that other one. */
+/* Returns true if, going by the names, f may be the output of a compaction of the file `name`. */
 bool tsm_inventory_may_descend(const struct tsm_listed_file *f, const char *name);
-/* The path of a file of the shard, in the arena. */
+/* Returns the path of the shard's file `name`, allocated in v->arena. */
 const char *tsm_inventory_path(struct tsm_inventory *v, const char *name);
-/* What is wrong with a file in this state; NULL: it is intact. */
+/* Returns a message that describes the damage, or NULL for TSM_LISTED_INTACT. */
 const char *tsm_inventory_cause(enum tsm_listed_state state);
-/* TSM_ECORRUPT, with path and cause, unless the file is intact. */
+/* Returns TSM_OK if f is intact, else TSM_ECORRUPT with its path and the kind of damage. */
 int tsm_inventory_fault(const struct tsm_inventory *v, const struct tsm_listed_file *f,
                         struct tsm_err *err);
-/* TSM_ECORRUPT for the first difference that would change an answer without any error: a missing,
- * stale, overwritten or unlisted file, or changed tombstones. Readers notice most other damage; on
- * a member with peers any change counts. */
+/* Returns TSM_ECORRUPT if the check of v found damage that would silently change query results: a
+ * missing, stale, overwritten or unlisted file, or changed tombstones. Readers detect most other
+ * damage themselves. On a member with peers, any changed file is an error. */
 int tsm_inventory_complete(const struct tsm_inventory *v, struct tsm_err *err);
-/* What a reader keeps of a check. */
+/* A verdict summarises an inventory check for a reader of the shard. */
 struct tsm_inventory_verdict {
     uint64_t id, version;
-    char *lack; /* why the shard is incomplete, or cannot be checked; NULL: all is well; tsm_free */
+    char *lack; /* why the shard is incomplete or cannot be checked, or NULL; the caller frees it */
 };
 struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_fs *fs, const char *folder);
 /* Reads a whole file that a check has found intact, and sets its state by the digest. A file that
  * an edit has replaced meanwhile counts as intact. Returns tsm_inventory_fault(). */
 int tsm_inventory_read_file(struct tsm_inventory *v, struct tsm_listed_file *f,
                             struct tsm_err *err);
-/* Sets f->size and f->digest by the file at path. */
+/* Reads the file at `path`, and stores its size and digest in f. */
 int tsm_inventory_measure(const struct tsm_fs *fs, const char *path, struct tsm_listed_file *f,
                           struct tsm_err *err);
 
@@ -151,93 +153,96 @@ int tsm_inventory_measure(const struct tsm_fs *fs, const char *path, struct tsm_
 
 struct tsm_inventory_edit {
     const struct tsm_fs *fs;
-    const char *reason; /* one word */
+    const char *reason; /* one word that labels the edit in the journal */
     enum tsm_inventory_verb verb;
-    /* In one shard. The tombstone file of a data file comes and goes with it, unnamed. */
+    /* The files to change are all in one shard. A data file implies its tombstone file. */
     const char *const *paths;
     size_t n;
-    /* NULL, or the temporary file that is going to be renamed to the only path. */
+    /* If not NULL, `source` is the temporary file that will be renamed to the only path. */
     const char *source;
-    bool lossy; /* points are given up */
-    /* private: */
+    bool lossy; /* True if the edit accepts a loss of points. */
+    /* The remaining members are private. */
     struct tsm_inventory inventory;
     struct tsm_listed_file content;
 };
 
-/* Announce, change the files durably, and record, also after an error or without any change. rc is
- * the result so far, and is returned if it is an error: tsm_inventory_lock() then finds out how
- * far the edit has come. */
+/* To edit, call tsm_inventory_announce(), change the files durably, and always call
+ * tsm_inventory_record() with the result so far as rc. If rc is an error, it is returned, and the
+ * next tsm_inventory_lock() finds out how far the edit got. */
 int tsm_inventory_announce(struct tsm_inventory_edit *e, struct tsm_err *err);
 int tsm_inventory_record(struct tsm_inventory_edit *e, int rc, struct tsm_err *err);
-/* A whole edit of one file: renames temporary to path, or removes path if that is NULL. e needs fs
- * and reason. It keeps the inventory for the next file of the shard, and the caller releases it. */
+/* Announces, performs and records the rename of `temporary` to path, or the removal of path if
+ * `temporary` is NULL. The caller sets e->fs and e->reason, and releases e->inventory, which stays
+ * loaded for the shard's next file. */
 int tsm_inventory_edit_file(struct tsm_inventory_edit *e, const char *temporary, const char *path,
                             struct tsm_err *err);
 
-/* Whole edits, which also change the folder durably. */
+/* Removes a file durably, and records the removal in the inventory. */
 int tsm_inventory_remove_file(const struct tsm_fs *fs, const char *reason, const char *path,
                               struct tsm_err *err);
-/* Renames a temporary file, which is durable, to path. */
+/* Durably renames an fsynced temporary file to path, and records it in the inventory. */
 int tsm_inventory_install_file(const struct tsm_fs *fs, const char *reason, const char *temporary,
                                const char *path, struct tsm_err *err);
-/* A data file gets another name in its shard. A tombstone file of that name becomes its own. */
+/* Durably renames a data file within its shard, and records the rename. An existing tombstone file
+ * that matches the new name then belongs to the data file. */
 int tsm_inventory_rename_file(const struct tsm_fs *fs, const char *reason, const char *from,
                               const char *to, struct tsm_err *err);
 
-/* These append to the journal of v, durably. */
-/* These data files have missed a delete. */
+/* The next six functions append to the journal of v, durably. */
+/* Records that the delete `statement` could not be applied to these data files. */
 int tsm_inventory_miss(struct tsm_inventory *v, const struct tsm_name_list *files,
                        struct tsm_str statement, struct tsm_err *err);
-/* All deletes that this one has missed are applied now. */
+/* Records that all deletes that the data file `name` had missed are now applied. */
 int tsm_inventory_caught_up(struct tsm_inventory *v, const char *name, struct tsm_err *err);
-/* After a check: the folder as it is becomes the inventory, for the files that are not intact or
- * not listed. */
+/* Records the current state of the damaged and unlisted files as correct, and marks the inventory
+ * as lossy. v must come from tsm_inventory_check(). */
 int tsm_inventory_accept_loss(struct tsm_inventory *v, struct tsm_err *err);
-/* A member knows that the journal lacks lines: a repair may begin it anew. */
+/* Records that the journal is known to lack lines, which allows a repair to recreate it. */
 int tsm_inventory_mark_lost(struct tsm_inventory *v, struct tsm_err *err);
-/* A delete has written to influxd's log, which is no visit of influxd. */
+/* Records that our own delete has changed influxd's WAL, so this is no external change. */
 int tsm_inventory_own_traces(struct tsm_inventory *v, struct tsm_err *err);
-/* The group has agreed on these files: v is no longer lossy. */
+/* Records that the group has agreed on the shard's files, which clears v->lossy. */
 int tsm_inventory_confirm(struct tsm_inventory *v, struct tsm_err *err);
 
-/* The shard has just these files, or is about to get them. No flush may run in it. */
+/* Rewrites the inventory to list just these files, which need not exist yet. No flush may run in
+ * the shard. */
 int tsm_inventory_replace(const struct tsm_fs *fs, const char *folder, const char *reason,
                           const struct tsm_listed_file *files, size_t n, struct tsm_err *err);
-/* Before a shard's files are removed for good. Needs no room on the disk. */
+/* Removes the inventory; call it before removing the shard's files. Needs no free disk space. */
 int tsm_inventory_drop(const struct tsm_fs *fs, const char *folder, struct tsm_err *err);
 /* Gives the journal a new id, or drops it if it cannot be written. No flush may be running. */
 int tsm_inventory_change_id(struct tsm_inventory *v, struct tsm_err *err);
-/* Makes durable all that v has been loaded from. is_new: the journal's name, too. */
+/* Fsyncs the journal, and with is_new also the folders that lead to it. */
 int tsm_inventory_sync(const struct tsm_inventory *v, bool is_new, struct tsm_err *err);
 
 /* ---- crashes and other programs ---- */
 
-/* For store/disk/shard_lock.c: takes delete.lock. Then records how far
- * interrupted edits have come, and adopts what other programs have changed. */
+/* Takes delete.lock on behalf of store/disk/shard_lock.c. Then records the outcome of interrupted
+ * edits, and adopts what other programs have changed. */
 int tsm_inventory_lock(const struct tsm_fs *fs, const char *folder, const char *holder,
                        struct tsm_lock *lock, struct tsm_err *err);
-/* The same without keeping the lock, which it takes only if something is due. It also begins the
- * inventory of a folder that has none. say (may be NULL) is told once of each vanished file. */
+/* Records interrupted edits and external changes, taking delete.lock only if needed, and creates a
+ * missing inventory. warn(), which may be NULL, is called once for each vanished file. */
 int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const char *holder,
-                          void (*say)(void *ctx, const char *message), void *ctx,
+                          void (*warn)(void *ctx, const char *message), void *ctx,
                           struct tsm_err *err);
-/* After a check: whether that has anything to do. */
+/* Returns true if the check of v found something for tsm_inventory_recover() to record. */
 bool tsm_inventory_needs_recovery(struct tsm_inventory *v);
-/* After a check: whether all digests are known, and no unrecorded edit has changed a file. */
+/* Returns true if the check of v found all digests known, and no unrecorded change of a file. */
 bool tsm_inventory_is_exact(struct tsm_inventory *v);
-/* Reads an adopted file of v, and records its digest. Takes the lock. */
+/* Reads an adopted file of v, and records its digest. Takes the shard's delete.lock. */
 int tsm_inventory_learn(struct tsm_inventory *v, const struct tsm_listed_file *f,
                         const char *holder, struct tsm_err *err);
 /* Rewrites a journal that has grown long, if the lock is free. No flush may run in the shard. */
 int tsm_inventory_shorten(const struct tsm_fs *fs, const char *folder, struct tsm_err *err);
 
-/* The shard had these files at some time. Sets TSM_LISTED_MISSING for those that have gone
- * together with their lines in the journal, and lists them again unless this is a dry run. */
+/* Detects files that were lost together with their journal lines. `files` is an earlier list of the
+ * shard's files. The lost ones get TSM_LISTED_MISSING, and are listed again unless dry_run. */
 int tsm_inventory_recall(const struct tsm_fs *fs, const char *folder, struct tsm_listed_file *files,
                          size_t n, bool dry_run, struct tsm_err *err);
 
-/* The files of a member with peers belong to its group, so nothing is adopted there. The mark for
- * that is DIR/raft/replicated. */
+/* These read and write the marker DIR/raft/replicated, which shows that the node has peers. Its
+ * files then belong to the group, so external changes are never adopted. */
 bool tsm_inventory_is_replicated(const struct tsm_fs *fs, const char *dir);
 int tsm_inventory_set_replicated(const struct tsm_fs *fs, const char *dir, bool is,
                                  struct tsm_err *err);

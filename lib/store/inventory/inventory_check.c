@@ -58,8 +58,8 @@ static enum tsm_listed_state compare_content(struct tsm_inventory *v,
     return !f->digest || now.digest == f->digest ? TSM_LISTED_INTACT : TSM_LISTED_CHANGED;
 }
 
-static enum tsm_listed_state look_at(struct tsm_inventory *v, const struct tsm_listed_file *f,
-                                     int64_t *newest)
+static enum tsm_listed_state check_file(struct tsm_inventory *v, const struct tsm_listed_file *f,
+                                        int64_t *newest)
 {
     struct tsm_fs_stat st;
     int e = v->fs->stat(v->fs->ctx, tsm_inventory_path(v, f->name), &st);
@@ -189,10 +189,10 @@ static bool has_successor(struct tsm_inventory *v, const struct tsm_listed_file 
 
 /* Tombstones that have grown come from a delete. Any other change needs the trace of a program that
  * keeps no inventory: a data file may have been overwritten by mistake. */
-static bool was_replaced(struct tsm_inventory *v, const struct tsm_listed_file *f, bool visited,
+static bool was_replaced(struct tsm_inventory *v, const struct tsm_listed_file *f, bool external,
                          bool thorough)
 {
-    bool excused = visited && !f->noted;
+    bool excused = external && !f->noted;
     if (tsm_inventory_is_tombstone(f->name))
         excused |= size_of(v, f->name) > f->size;
     if (!excused || f->state == TSM_LISTED_CHANGED)
@@ -205,26 +205,26 @@ static bool was_replaced(struct tsm_inventory *v, const struct tsm_listed_file *
 }
 
 /* A loss that was known before another program came is not its work. */
-static bool was_removed(struct tsm_inventory *v, const struct tsm_listed_file *f, bool visited)
+static bool was_removed(struct tsm_inventory *v, const struct tsm_listed_file *f, bool external)
 {
-    return f->state == TSM_LISTED_MISSING && !f->noted && (visited || has_successor(v, f));
+    return f->state == TSM_LISTED_MISSING && !f->noted && (external || has_successor(v, f));
 }
 
 /* An old copy of the folder has the inputs of a file that is missing now. They lack its deletes. */
-static bool may_be_outdated(struct tsm_inventory *v, const char *name, bool visited)
+static bool may_be_outdated(struct tsm_inventory *v, const char *name, bool external)
 {
-    for (size_t i = 0; i < v->n && v->damaged && !visited; i++)
+    for (size_t i = 0; i < v->n && v->damaged && !external; i++)
         if (v->files[i].state == TSM_LISTED_MISSING && !was_removed(v, &v->files[i], false) &&
             tsm_inventory_may_descend(&v->files[i], name))
             return true;
     return false;
 }
 
-static void adopt(struct tsm_inventory *v, bool visited, bool thorough)
+static void adopt(struct tsm_inventory *v, bool external, bool thorough)
 {
     struct tsm_name_list left = {0};
     for (size_t i = 0; i < v->unlisted.n; i++)
-        if (may_be_outdated(v, v->unlisted.names[i], visited))
+        if (may_be_outdated(v, v->unlisted.names[i], external))
             tsm_name_list_add(&left, v->unlisted.names[i]);
     /* Ascending, so that no listed file has to make room. */
     for (size_t i = v->unlisted.n, k = left.n; i-- > 0;)
@@ -236,9 +236,9 @@ static void adopt(struct tsm_inventory *v, bool visited, bool thorough)
         const struct tsm_listed_file *f = &v->files[i];
         if (tsm_inventory_pending(v, f->name))
             continue;
-        if (was_removed(v, f, visited))
+        if (was_removed(v, f, external))
             tsm_buf_printf(&v->adoption, " drop:%s vanished:%s", f->name, f->name);
-        if (f->state == TSM_LISTED_MISSING || !was_replaced(v, f, visited, thorough))
+        if (f->state == TSM_LISTED_MISSING || !was_replaced(v, f, external, thorough))
             continue;
         if (f->state == TSM_LISTED_CHANGED && !tsm_inventory_is_tombstone(f->name))
             tsm_buf_printf(&v->adoption, " vanished:%s", f->name);
@@ -265,23 +265,24 @@ static void read_touched(struct tsm_inventory *v, int64_t edited)
 }
 
 /* Returns whether anything differs. */
-static bool compare(struct tsm_inventory *v, bool visited)
+static bool compare(struct tsm_inventory *v, bool external)
 {
     int64_t newest = INT64_MIN, edited = time_of(v->fs, v->path);
     for (size_t i = 0; i < v->n; i++) {
         struct tsm_listed_file *f = &v->files[i];
-        f->state = look_at(v, f, &newest);
+        f->state = check_file(v, f, &newest);
         if (f->state == TSM_LISTED_MISSING && may_be_gone(v, f))
             f->state = TSM_LISTED_INTACT;
     }
     count_damaged(v);
     find_unlisted(v);
-    bool differs = visited || v->damaged || v->unlisted.n || newest > edited;
+    bool differs = external || v->damaged || v->unlisted.n || newest > edited;
     v->replicated = differs && tsm_inventory_is_replicated(v->fs, v->dir);
     if (v->replicated && newest > edited)
         read_touched(v, edited);
     if (differs && !v->replicated)
-        adopt(v, visited || tsm_inventory_was_visited(v) || tsm_inventory_was_emptied(v), visited);
+        adopt(v, external || tsm_inventory_was_visited(v) || tsm_inventory_was_emptied(v),
+              external);
     return differs;
 }
 
@@ -295,12 +296,12 @@ static bool is_current(const struct tsm_inventory *v)
     return is;
 }
 
-int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool visited,
+int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool external,
                            struct tsm_inventory *v, struct tsm_err *err)
 {
     for (int i = 0; i < TRIES; i++) {
         int rc = tsm_inventory_load(fs, folder, v, err);
-        if (rc != TSM_OK || !v->id || !compare(v, visited) || is_current(v))
+        if (rc != TSM_OK || !v->id || !compare(v, external) || is_current(v))
             return rc;
         tsm_inventory_release(v);
     }
@@ -352,13 +353,13 @@ static void put_forgotten(struct tsm_inventory *then, struct tsm_inventory *v,
 {
     count_damaged(then);
     find_unlisted(then);
-    bool visited = tsm_inventory_was_visited(v);
+    bool external = tsm_inventory_was_visited(v);
     for (size_t i = then->n; i-- > 0;) { /* a data file before its tombstones */
         struct tsm_listed_file *f = &then->files[i];
         const struct tsm_listed_file *data = tsm_inventory_data_file(then, f->name);
         if (f->state != TSM_LISTED_MISSING)
             continue;
-        if (!data || was_known(v, journal, f->name) || was_removed(then, f, visited) ||
+        if (!data || was_known(v, journal, f->name) || was_removed(then, f, external) ||
             (data->state != TSM_LISTED_MISSING && size_of(then, data->name) != data->size)) {
             f->state = TSM_LISTED_INTACT;
             continue;
@@ -442,11 +443,11 @@ static bool is_plainly_complete(struct tsm_inventory *v)
     int64_t newest = INT64_MIN;
     bool is = !v->id || !tsm_inventory_is_replicated(v->fs, v->dir);
     for (size_t i = 0; i < v->n && is; i++)
-        is = look_at(v, &v->files[i], &newest) == TSM_LISTED_INTACT;
+        is = check_file(v, &v->files[i], &newest) == TSM_LISTED_INTACT;
     return is;
 }
 
-static struct tsm_inventory_verdict judge_once(const struct tsm_fs *fs, const char *folder)
+static struct tsm_inventory_verdict verify_once(const struct tsm_fs *fs, const char *folder)
 {
     struct tsm_inventory v;
     struct tsm_err err;
@@ -468,9 +469,9 @@ static struct tsm_inventory_verdict judge_once(const struct tsm_fs *fs, const ch
 /* One failed system call must not raise an alarm. */
 struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_fs *fs, const char *folder)
 {
-    struct tsm_inventory_verdict verdict = judge_once(fs, folder);
+    struct tsm_inventory_verdict verdict = verify_once(fs, folder);
     if (!verdict.lack)
         return verdict;
     tsm_free(verdict.lack);
-    return judge_once(fs, folder);
+    return verify_once(fs, folder);
 }

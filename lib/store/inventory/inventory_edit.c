@@ -1,4 +1,4 @@
-/* store/inventory/inventory_edit.c: edits of an inventory, and the end of interrupted ones. */
+/* store/inventory/inventory_edit.c: edits an inventory, and recovers interrupted edits. */
 #include "store/inventory/inventory_impl.h"
 
 #include "base/alloc.h"
@@ -332,13 +332,13 @@ static int put_outcome(struct tsm_inventory *v, struct tsm_buf *items,
     return TSM_OK;
 }
 
-static int settle_locked(const struct tsm_fs *fs, const char *folder, bool visited,
-                         struct tsm_err *err)
+static int recover_locked(const struct tsm_fs *fs, const char *folder, bool external,
+                          struct tsm_err *err)
 {
     struct tsm_inventory v;
     struct tsm_buf items = {0};
-    int rc = tsm_inventory_check_as(fs, folder, visited, &v, err);
-    bool lacking = lacks_output(&v) && !visited;
+    int rc = tsm_inventory_check_as(fs, folder, external, &v, err);
+    bool lacking = lacks_output(&v) && !external;
     put_notes(&v, &items);
     for (size_t i = 0; i < v.npending && rc == TSM_OK; i++)
         rc = put_outcome(&v, &items, &v.pending[i], lacking, err);
@@ -346,8 +346,8 @@ static int settle_locked(const struct tsm_fs *fs, const char *folder, bool visit
     if (rc == TSM_OK && items.len) /* the journal must not be ahead of the disk */
         rc = tsm_fs_sync_dir(fs, folder, err);
     /* Also without items, as each line records the traces. */
-    if (rc == TSM_OK && (items.len || visited || v.touched || tsm_inventory_traces_differ(&v)))
-        rc = tsm_inventory_append(&v, visited || v.adoption.len ? "adoption" : "recovery",
+    if (rc == TSM_OK && (items.len || external || v.touched || tsm_inventory_traces_differ(&v)))
+        rc = tsm_inventory_append(&v, external || v.adoption.len ? "adoption" : "recovery",
                                   tsm_buf_view(&items), items.len, err);
     tsm_buf_release(&items);
     tsm_inventory_release(&v);
@@ -361,13 +361,13 @@ static int take_lock(const struct tsm_fs *fs, const char *folder, const char *ho
     char *path = tsm_path_delete_lock(folder);
     *lock = (struct tsm_lock){0};
     int rc = tsm_inventory_load(fs, folder, &v, err);
-    bool visited = tsm_inventory_was_visited(&v) && !tsm_inventory_is_replicated(fs, v.dir);
+    bool external = tsm_inventory_was_visited(&v) && !tsm_inventory_is_replicated(fs, v.dir);
     /* A program that has reached the folder by another path counts as an older release. */
     if (v.path)
         holder = tsm_arena_printf(&v.arena, "%s" TSM_LOCK_MARK, holder);
     if (rc == TSM_OK)
         rc = tsm_lock_wait(fs, path, holder, milliseconds, lock, err);
-    if (rc == TSM_OK && (rc = settle_locked(fs, folder, visited, err)) == TSM_ENOSPC)
+    if (rc == TSM_OK && (rc = recover_locked(fs, folder, external, err)) == TSM_ENOSPC)
         rc = TSM_OK; /* a drop or a backup needs no room, and an edit fails by itself */
     if (rc != TSM_OK)
         tsm_lock_release(lock);
@@ -384,14 +384,14 @@ int tsm_inventory_lock(const struct tsm_fs *fs, const char *folder, const char *
 
 /* ---- upkeep ---------------------------------------------------------------------------------- */
 
-static int log_vanished(struct tsm_inventory *v, void (*say)(void *ctx, const char *message),
+static int log_vanished(struct tsm_inventory *v, void (*warn)(void *ctx, const char *message),
                         void *ctx, struct tsm_err *err)
 {
-    if (!say || !v->vanished.n)
+    if (!warn || !v->vanished.n)
         return TSM_OK;
     for (size_t i = 0; i < v->vanished.n; i++)
-        say(ctx, tsm_arena_printf(&v->arena, "%s/%s: another program has removed or replaced it",
-                                  v->folder, v->vanished.names[i]));
+        warn(ctx, tsm_arena_printf(&v->arena, "%s/%s: another program has removed or replaced it",
+                                   v->folder, v->vanished.names[i]));
     return tsm_inventory_append(v, "adoption", TSM_STR(" logged"), false, err);
 }
 
@@ -419,13 +419,13 @@ bool tsm_inventory_needs_recovery(struct tsm_inventory *v)
     for (size_t i = 0; i < v->n; i++)
         if (lacks_note(&v->files[i]))
             return true;
-    /* An old lock file gets the mark, as the next visit may leave the same text in it. */
+    /* An old lock file gets the mark, as an older release may write the same text again. */
     return has_open_edit(v) || v->adoption.len || v->vanished.n || v->touched ||
            v->traces[TSM_TRACE_LOCK] || tsm_inventory_traces_differ(v);
 }
 
 int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const char *holder,
-                          void (*say)(void *ctx, const char *message), void *ctx,
+                          void (*warn)(void *ctx, const char *message), void *ctx,
                           struct tsm_err *err)
 {
     struct tsm_inventory v;
@@ -436,11 +436,11 @@ int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const cha
         put_notes(&v, &notes);
         rc = commit(&v, "recovery", &notes, rc, err);
     } else if (rc == TSM_OK && !v.id) {
-        if (v.bytes && say)
-            say(ctx,
-                tsm_arena_printf(&v.arena,
-                                 "%s: the inventory is unreadable, and starts anew from the folder",
-                                 v.path));
+        if (v.bytes && warn)
+            warn(ctx,
+                 tsm_arena_printf(
+                     &v.arena, "%s: the inventory is unreadable, and starts anew from the folder",
+                     v.path));
         rc = tsm_inventory_begin(&v, err);
         if (rc == TSM_OK && v.traces[TSM_TRACE_LOCK])
             rc = take_lock(fs, folder, holder, 0, &lock, err);
@@ -450,7 +450,7 @@ int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const cha
         if (rc == TSM_OK)
             rc = tsm_inventory_load(fs, folder, &v, err);
         if (rc == TSM_OK)
-            rc = log_vanished(&v, say, ctx, err);
+            rc = log_vanished(&v, warn, ctx, err);
     }
     tsm_lock_release(&lock);
     tsm_inventory_release(&v);

@@ -1,4 +1,4 @@
-/* store/inventory/inventory_impl.h: shared by inventory*.c alone. */
+/* store/inventory/inventory_impl.h: declarations that are private to store/inventory. */
 #ifndef TSM_STORE_INVENTORY_IMPL_H
 #define TSM_STORE_INVENTORY_IMPL_H
 
@@ -9,54 +9,57 @@
 
 /* ---- inventory.c: the state ---- */
 
-/* The name with another ending, in the arena. */
+/* Returns `name` with its extension replaced by `ending`, allocated in v->arena. */
 const char *tsm_inventory_sibling(struct tsm_inventory *v, const char *name, const char *ending);
 const struct tsm_pending_file *tsm_inventory_pending(const struct tsm_inventory *v,
                                                      const char *name);
 bool tsm_inventory_has_missed(const struct tsm_inventory *v, const char *name);
-/* Changes v by the items of a line, each with a blank before it. */
+/* Applies the items of one journal line to v. Each item is preceded by a space. */
 void tsm_inventory_apply(struct tsm_inventory *v, struct tsm_str items);
 /* Appends the item " VERB:NAME:SIZE:DIGEST". */
 void tsm_inventory_put_file(struct tsm_buf *items, const char *verb,
                             const struct tsm_listed_file *f);
 void tsm_inventory_put_pending(struct tsm_buf *items, enum tsm_inventory_verb verb,
                                const char *name);
-/* Appends the items that make v out of nothing. */
+/* Appends the journal items that rebuild the whole state of v from an empty inventory. */
 void tsm_inventory_put_all(struct tsm_buf *items, const struct tsm_inventory *v);
 
 /* ---- inventory_traces.c ---- */
 
-/* Whether influxd or an older release has worked on the shard since the last edit. */
+/* Returns true if influxd or an older release has worked on the shard since the last edit. */
 bool tsm_inventory_was_visited(struct tsm_inventory *v);
-/* After a check. With a shard's last point influxd removes all traces but its series file. */
+/* Returns true if the check of v suggests that influxd has deleted the shard's last point: no
+ * listed file is intact, and the series file, the only trace left in that case, has changed. */
 bool tsm_inventory_was_emptied(struct tsm_inventory *v);
-/* Also true if one is gone. That has to be recorded, as it may come again with the same content. */
+/* Returns true if a trace file (enum tsm_trace) has changed or is gone. A removal must be recorded
+ * too, as the file may reappear with the same content. */
 bool tsm_inventory_traces_differ(struct tsm_inventory *v);
 /* Appends an item for each trace that differs from v. The series file, which costs the most, is
  * read only with `all`, or if another trace differs. */
 void tsm_inventory_put_traces(struct tsm_buf *items, struct tsm_inventory *v, bool all);
 
-/* ---- inventory_journal.c: its file ---- */
+/* ---- inventory_journal.c ---- */
 
 /* Zeroes v, and sets its paths. */
 void tsm_inventory_locate(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v);
-/* Appends the lines of the journal that have a right checksum. */
+/* Appends to `out` the lines of the journal whose checksums are valid. */
 int tsm_inventory_read_lines(const struct tsm_inventory *v, struct tsm_buf *out,
                              struct tsm_err *err);
-/* Appends a line, and applies it to v. Does nothing while there is no inventory. */
+/* Appends a line to the journal, and applies it to v. Does nothing if there is no inventory. */
 int tsm_inventory_append(struct tsm_inventory *v, const char *reason, struct tsm_str items,
                          bool durable, struct tsm_err *err);
-/* Unless there is an inventory, begins one with the files of the folder. */
+/* Creates an inventory from the files in the folder, unless the shard already has one. */
 int tsm_inventory_begin(struct tsm_inventory *v, struct tsm_err *err);
 /* Replaces the journal by one line with the state of v, durably. */
 int tsm_inventory_rewrite(struct tsm_inventory *v, const char *reason, struct tsm_err *err);
 
 /* ---- inventory_check.c ---- */
 
-/* Whether it is a whole data file, and all its blocks can be read. */
+/* Returns true if `path` is a data file that is not evicted, and all its blocks decode. */
 bool tsm_inventory_is_valid_file(const struct tsm_fs *fs, const char *path);
-/* As tsm_inventory_check(). visited: a visit is known, so all digests are compared. */
-int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool visited,
+/* Works like tsm_inventory_check(). If `external` is true, another program is known to have worked
+ * on the shard, so the digests of all files are compared. */
+int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool external,
                            struct tsm_inventory *v, struct tsm_err *err);
 
 #endif

@@ -1,8 +1,8 @@
 /*
- * store/inventory/inventory_journal.c: the file of an inventory.
+ * store/inventory/inventory_journal.c: reads and writes the journal file of an inventory.
  *
- * Each line is appended by one write, and has its own checksum. So several processes can append,
- * and a torn line costs no other.
+ * Each line is appended by one write and has its own checksum, so several processes can append, and
+ * a torn line does not affect the others.
  */
 #include "store/inventory/inventory_impl.h"
 

@@ -1,8 +1,7 @@
 /*
- * store/inventory/inventory_traces.c: the files that show a visit of influxd or of an older release.
- *
- * The journal has their digests as of its last line. A trace that is gone is no evidence: tsmkit
- * removes them, too.
+ * store/inventory/inventory_traces.c: detects that influxd or an older release has worked on a
+ * shard, by the files that these programs write ("traces"). The journal has their digests as of its
+ * last line. A missing trace proves nothing, as tsmkit removes these files too.
  */
 #include "store/inventory/inventory_impl.h"
 

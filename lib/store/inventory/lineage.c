@@ -1,4 +1,4 @@
-/* store/inventory/lineage.c: id and version of an inventory, and a hash of each line of its journal. */
+/* store/inventory/lineage.c: encodes an inventory's id, version and journal line hashes. */
 #include "store/inventory/lineage.h"
 
 #include "base/map.h"

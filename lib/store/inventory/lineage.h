@@ -1,6 +1,7 @@
 /*
- * store/inventory/lineage.h: a few bytes that tell whether an inventory has come from an earlier state by
- * recorded edits, or was started anew or set back (docs/format/manifest.md).
+ * store/inventory/lineage.h: a lineage is a fingerprint of an inventory's history. It shows whether
+ * the inventory evolved from an earlier state by recorded edits, or was recreated or rolled back
+ * (docs/format/manifest.md).
  */
 #ifndef TSM_STORE_LINEAGE_H
 #define TSM_STORE_LINEAGE_H
@@ -10,9 +11,9 @@
 /* Appends the lineage of the shard in this folder; nothing if it has no inventory. */
 int tsm_lineage_read(const struct tsm_fs *fs, const char *folder, struct tsm_buf *out,
                      struct tsm_err *err);
-/* Everything descends from an empty lineage. */
+/* Returns true if recorded edits lead from `earlier` to `now`, or if `earlier` is empty. */
 bool tsm_lineage_descends(struct tsm_str now, struct tsm_str earlier);
-/* Gives a restored shard an empty inventory that descends from this lineage, if that is not empty. */
+/* Gives a restored shard an empty inventory that continues `lineage`, unless that is empty. */
 int tsm_lineage_resume(const struct tsm_fs *fs, const char *folder, struct tsm_str lineage,
                        struct tsm_err *err);
 

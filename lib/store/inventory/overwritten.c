@@ -1,4 +1,5 @@
-/* store/inventory/overwritten.c: for single nodes, as on a member with peers any change counts. */
+/* store/inventory/overwritten.c: detects overwritten files on single nodes. A member with peers
+ * does not need this, as it treats any change as damage. */
 #include "store/inventory/overwritten.h"
 
 #include "base/time.h"

@@ -1,4 +1,4 @@
-/* store/inventory/stamp.c: digests of what is cheap to read of a shard or a file. */
+/* store/inventory/stamp.c: computes stamps by hashing the cheaply read parts of a shard or file. */
 #include "store/inventory/stamp.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* store/read/file_series.c: the index of a file's series, less the deleted and the dead ones. */
+/* store/read/file_series.c: searches a file's series index, filtering by tombstones and time. */
 #include "store/read/file_series.h"
 
 #include <pthread.h>
@@ -10,9 +10,9 @@
 #include "base/banned.h"
 
 enum {
-    ROUNDS = 1024,  /* series between two questions whether the work may go on */
-    MANY = 64,      /* series of a search from which on their periods are kept */
-    STEPS = 0xfffe, /* into which kept periods divide that of the file */
+    ROUNDS = 1024,  /* series between two checks for cancellation */
+    MANY = 64,      /* A search of at least so many series caches their periods. */
+    STEPS = 0xfffe, /* Cached periods divide the file's time range into so many steps. */
 };
 
 static int damaged(const struct tsm_reader *r, struct tsm_err *err)
@@ -23,7 +23,7 @@ static int damaged(const struct tsm_reader *r, struct tsm_err *err)
 /* ---- tombstones ------------------------------------------------------------------------------ */
 
 /* Whether a tombstone may be about the measurement. */
-static bool is_cut(const struct tsm_reader *r, const struct tsm_index_measurement *m)
+static bool may_have_deletes(const struct tsm_reader *r, const struct tsm_index_measurement *m)
 {
     size_t from, to;
     if (r->tombstones.n == 0)
@@ -103,7 +103,7 @@ int tsm_file_schema(const struct tsm_reader *r, struct tsm_str name, bool tagged
 {
     if (!read_schema(r, name, tagged, a, out))
         return damaged(r, err);
-    if (out->nfields == 0 || !is_cut(r, &out->m))
+    if (out->nfields == 0 || !may_have_deletes(r, &out->m))
         return TSM_OK;
     int rc = drop_deleted_fields(r, out, err);
     return rc == TSM_OK ? drop_deleted_tags(r, out, err) : rc;
@@ -113,7 +113,7 @@ static int give_values(const struct tsm_reader *r, const struct tsm_index_measur
                        const struct tsm_index_tag *t, tsm_text_fn *each, void *ctx,
                        struct tsm_arena *a)
 {
-    bool cut = is_cut(r, m);
+    bool cut = may_have_deletes(r, m);
     int rc = TSM_OK;
     for (uint32_t v = 0, from, to; v < t->nvalues && rc == TSM_OK; v++) {
         struct tsm_str text;
@@ -181,7 +181,7 @@ size_t tsm_series_periods_bytes(const struct tsm_series_periods *p)
 static _Atomic uint32_t *find_periods(struct tsm_series_periods *p,
                                       const struct tsm_index_measurement *m)
 {
-    struct tsm_account *asker = tsm_account_enter(NULL);
+    struct tsm_account *previous = tsm_account_enter(NULL);
     pthread_mutex_lock(&p->mutex);
     struct periods *x = p->first;
     while (x && (x->first_key != m->first_key || x->nseries != m->nseries))
@@ -194,7 +194,7 @@ static _Atomic uint32_t *find_periods(struct tsm_series_periods *p,
         p->bytes += size;
     }
     pthread_mutex_unlock(&p->mutex);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
     return x->series;
 }
 
@@ -228,7 +228,7 @@ void tsm_period_add_key(struct tsm_period *p, const struct tsm_reader *r, size_t
 
 /* ---- searching ------------------------------------------------------------------------------- */
 
-static bool passes_over(struct tsm_series_search *s, struct tsm_period p)
+static bool skips(struct tsm_series_search *s, struct tsm_period p)
 {
     if (tsm_periods_meet(p, s->period))
         return false;
@@ -240,8 +240,8 @@ static bool passes_over(struct tsm_series_search *s, struct tsm_period p)
 }
 
 /* kept: for the period of the series, or NULL. */
-static bool is_dead(const struct tsm_reader *r, struct tsm_key_range x, struct tsm_series_search *s,
-                    _Atomic uint32_t *kept)
+static bool is_outside_period(const struct tsm_reader *r, struct tsm_key_range x,
+                              struct tsm_series_search *s, _Atomic uint32_t *kept)
 {
     struct tsm_period p = TSM_NEVER;
     for (uint32_t key = x.from; key < x.to; key++) {
@@ -251,7 +251,7 @@ static bool is_dead(const struct tsm_reader *r, struct tsm_key_range x, struct t
     }
     if (kept)
         atomic_store_explicit(kept, pack(r, p), memory_order_relaxed);
-    return passes_over(s, p);
+    return skips(s, p);
 }
 
 static int add_found(const struct tsm_reader *r, const struct tsm_index_measurement *m,
@@ -267,12 +267,12 @@ static int add_found(const struct tsm_reader *r, const struct tsm_index_measurem
         uint32_t series = found->others ? (uint32_t)i : tsm_get_be32(found->p + 4 * i);
         _Atomic uint32_t *own = kept && series < m->nseries ? &kept[series] : NULL;
         uint32_t packed = own ? atomic_load_explicit(own, memory_order_relaxed) : 0;
-        if (packed && passes_over(s, unpack(r, packed)))
+        if (packed && skips(s, unpack(r, packed)))
             continue;
         if (!tsm_tag_index_keys(&r->series, m, series, &x.from, &x.to))
             return damaged(r, err);
         rc = tsm_reader_check_keys(r, x.from, x.to, err);
-        if (rc == TSM_OK && (within || !is_dead(r, x, s, own))) {
+        if (rc == TSM_OK && (within || !is_outside_period(r, x, s, own))) {
             TSM_GROW(to->items, to->n + 1, to->cap);
             to->items[to->n++] = x;
         }
@@ -287,7 +287,7 @@ int tsm_file_search(const struct tsm_reader *r, struct tsm_series_periods *known
                     struct tsm_err *err)
 {
     int rc = TSM_OK;
-    if (passes_over(search, (struct tsm_period){r->tmin, r->tmax}))
+    if (skips(search, (struct tsm_period){r->tmin, r->tmax}))
         return TSM_OK;
     for (int tagged = 0; tagged < 2 && rc == TSM_OK; tagged++) {
         struct tsm_index_measurement m;

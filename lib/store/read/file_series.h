@@ -1,7 +1,7 @@
 /*
- * store/read/file_series.h: what one file has of a measurement, by its index of series, without
- * what its tombstones delete. Names of measurements are escaped. TSM_ECORRUPT: the index is
- * damaged, or the keys are. Any thread.
+ * store/read/file_series.h: reads a measurement's schema and series from one file's series index,
+ * taking tombstones into account. Measurement names are escaped. The functions are thread-safe, and
+ * return TSM_ECORRUPT if the index or the keys are damaged.
  */
 #ifndef TSM_STORE_FILE_SERIES_H
 #define TSM_STORE_FILE_SERIES_H
@@ -12,38 +12,40 @@
 
 struct tsm_file_schema {
     struct tsm_index_measurement m;
-    struct tsm_index_field *fields; /* none: nothing of the measurement is left */
+    struct tsm_index_field *fields; /* empty if the file has no undeleted key of the measurement */
     struct tsm_index_tag *tags;
     size_t nfields, ntags;
 };
 
-/* Of the series with tags, or of the one without. The arrays are in the arena. */
+/* Reads the fields and tags of a measurement's tagged series, or of its one series without tags if
+ * `tagged` is false. The arrays are allocated in the arena. */
 int tsm_file_schema(const struct tsm_reader *r, struct tsm_str name, bool tagged,
                     struct tsm_arena *a, struct tsm_file_schema *out, struct tsm_err *err);
-/* The values of a tag, ascending. The texts are in the file or in the arena. */
+/* Calls each() for a tag's values in ascending order. They point into the file or the arena. */
 int tsm_file_tag_values(const struct tsm_reader *r, struct tsm_str name, struct tsm_str tag,
                         tsm_text_fn *each, void *ctx, struct tsm_arena *a);
 
-/* The periods of a file's series that a query has passed over, at 4 bytes for each series of their
- * measurements. The next query need not read their keys. */
+/* This cache holds the time ranges of a file's series that a query has skipped, so that later
+ * queries need not read their keys. It takes 4 bytes for each series of a cached measurement. */
 struct tsm_series_periods;
 
 struct tsm_series_periods *tsm_series_periods_new(void);
 void tsm_series_periods_free(struct tsm_series_periods *p);
 size_t tsm_series_periods_bytes(const struct tsm_series_periods *p);
 
-/* Widens a period by the blocks of a key. */
+/* Extends *p to include the time range of the key's blocks. */
 void tsm_period_add_key(struct tsm_period *p, const struct tsm_reader *r, size_t key);
 
 struct tsm_series_search {
     struct tsm_str name;
     const struct tsm_wanted *wanted;
     struct tsm_period period;
-    struct tsm_period covered; /* is narrowed to exclude all that was passed over for its times */
+    /* The search shrinks this range to exclude the series skipped for their times. */
+    struct tsm_period covered;
 };
 
-/* Appends the keys of the series that may be wanted and may have values in the period, one range
- * for each. Deleted keys are among them. `known` may be NULL. */
+/* Appends one range of keys for each series that may match search->wanted and have values in
+ * search->period. The ranges include deleted keys. The cache `known` may be NULL. */
 int tsm_file_search(const struct tsm_reader *r, struct tsm_series_periods *known,
                     struct tsm_series_search *search, struct tsm_key_ranges *to,
                     struct tsm_err *err);

@@ -6,17 +6,17 @@
 
 #include "store/read/series_list.h"
 
-/* What a daemon keeps of a measurement, as queries ask for it. */
+/* A daemon caches these data about a measurement, building each part when a query needs it. */
 struct tsm_derived {
-    struct tsm_account *account;   /* counts all of it */
-    struct tsm_postings *postings; /* of the measurement's `series`, if it has them */
-    atomic_bool asked;             /* for many of its series */
-    pthread_mutex_t mutex;         /* for the lists, and for the values of tags */
-    /* All series, and those of the periods that queries have asked for. NULL: not made yet. */
+    struct tsm_account *account;   /* the memory account that is charged for this cache */
+    struct tsm_postings *postings; /* the tag index of the measurement's `series`, if it has any */
+    atomic_bool asked;             /* True once a query has requested many of the series. */
+    pthread_mutex_t mutex;         /* guards the series lists and the tag values */
+    /* the lists of all series and of the series in queried time ranges; NULL until built */
     struct tsm_series_list *all, *bounded;
     struct tsm_derived_tag {
-        uint32_t most;                /* values in one file */
-        const struct tsm_str *values; /* of all files, ascending; NULL: not made yet */
+        uint32_t most;                /* the tag's largest number of values in any one file */
+        const struct tsm_str *values; /* the sorted values from all files; NULL until built */
         size_t nvalues;
         struct tsm_arena arena;
     } tags[];

@@ -1,8 +1,8 @@
 /*
- * store/read/memory_index.c: a list of arrivals for each measurement.
+ * store/read/memory_index.c: lists each measurement's new memtable columns (struct tsm_arrival).
  *
  * In the index, an arrival's `order` is the number of its first column. Tags are parsed only for
- * the measurements that somebody asks for.
+ * measurements that are queried.
  */
 #include "store/read/memory_index.h"
 
@@ -75,14 +75,14 @@ void tsm_memory_index_free(struct tsm_memory_index *x)
 {
     if (atomic_fetch_sub(&x->shares, 1) > 1)
         return;
-    struct tsm_account *asker = tsm_account_enter(&x->account);
+    struct tsm_account *previous = tsm_account_enter(&x->account);
     for (size_t i = 0; i < x->names.n; i++)
         if (x->measurements[i].details)
             release_details(x->measurements[i].details);
     tsm_free(x->measurements);
     tsm_name_set_release(&x->names);
     tsm_arena_release(&x->arena);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
     pthread_mutex_destroy(&x->mutex);
     tsm_free(x);
 }
@@ -161,7 +161,7 @@ static void add_early(struct tsm_memory_index *x, struct tsm_str series,
 
 void tsm_memory_index_add(struct tsm_memory_index *x, const struct tsm_made_column *made, size_t n)
 {
-    struct tsm_account *asker = tsm_account_enter(&x->account);
+    struct tsm_account *previous = tsm_account_enter(&x->account);
     pthread_mutex_lock(&x->mutex);
     for (size_t i = 0, end; i < n; i = end) {
         struct tsm_str series = tsm_mem_series_key(made[i].series);
@@ -175,7 +175,7 @@ void tsm_memory_index_add(struct tsm_memory_index *x, const struct tsm_made_colu
         add_arrival(x, series, made + i, end - i);
     }
     pthread_mutex_unlock(&x->mutex);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
 }
 
 /* ---- arrivals -------------------------------------------------------------------------------- */
@@ -228,11 +228,11 @@ static size_t count_before(const struct measurement *m, size_t column)
 
 static void add_details(struct tsm_memory_index *x, struct measurement *m)
 {
-    struct tsm_account *asker = tsm_account_enter(&x->account);
+    struct tsm_account *previous = tsm_account_enter(&x->account);
     m->details = tsm_arena_calloc(&x->arena, sizeof *m->details);
     m->details->postings = tsm_postings_new(&x->account);
     pthread_mutex_init(&m->details->mutex, NULL);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
 }
 
 /* What the reader sees of a measurement, which needs no lock. Its n may be 0. */
@@ -252,7 +252,7 @@ static struct measurement look_up(const struct tsm_memory_part *p, struct tsm_st
 }
 
 /* The same for measurement number i, without details. False: the reader sees no more. */
-static bool look_at(const struct tsm_memory_part *p, size_t i, struct measurement *m)
+static bool measurement_at(const struct tsm_memory_part *p, size_t i, struct measurement *m)
 {
     pthread_mutex_lock(&p->index->mutex);
     *m = i < p->index->names.n ? p->index->measurements[i] : (struct measurement){0};
@@ -265,7 +265,7 @@ void tsm_memory_measurements(const struct tsm_memory_view *v, tsm_text_fn *each,
 {
     struct measurement m;
     for (size_t p = 0; p < v->n; p++)
-        for (size_t i = 0; look_at(&v->parts[p], i, &m); i++)
+        for (size_t i = 0; measurement_at(&v->parts[p], i, &m); i++)
             each(ctx, tsm_series_measurement(tsm_arrival_series(m.arrivals)));
 }
 
@@ -294,7 +294,7 @@ void tsm_memory_arrivals(const struct tsm_memory_view *v, struct tsm_str name, s
         struct measurement m;
         if (name.p)
             append_since(look_up(&v->parts[p], name), from, end, out);
-        for (size_t i = 0; !name.p && look_at(&v->parts[p], i, &m); i++)
+        for (size_t i = 0; !name.p && measurement_at(&v->parts[p], i, &m); i++)
             append_since(m, from, end, out);
     }
 }
@@ -351,14 +351,14 @@ static bool are_shown(const struct measurement *m, const struct tsm_share_rule *
 static bool update_details(struct tsm_memory_index *x, const struct measurement *m,
                            const struct tsm_share_rule *rule)
 {
-    struct tsm_account *asker = tsm_account_enter(&x->account);
+    struct tsm_account *previous = tsm_account_enter(&x->account);
     struct tsm_tag_list tags = {0};
     struct tsm_arena texts = {0};
     bool known = parse_names(m, &tags, &texts) &&
                  (!rule->place || are_shown(m, rule, &tags, &texts));
     tsm_tag_list_release(&tags);
     tsm_arena_release(&texts);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
     return known;
 }
 

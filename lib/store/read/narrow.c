@@ -1,4 +1,4 @@
-/* store/read/narrow.c: rebuilds a shard's table of places from the keys that stay. */
+/* store/read/narrow.c: rebuilds a shard's key table without the hidden keys. */
 #include "store/read/narrow.h"
 
 #include "base/alloc.h"

@@ -1,4 +1,4 @@
-/* store/read/narrow.h: hides keys of an open shard, so that no scan reads or prefetches them. */
+/* store/read/narrow.h: hides keys of an open shard, so no scan reads or prefetches them. */
 #ifndef TSM_STORE_NARROW_H
 #define TSM_STORE_NARROW_H
 
@@ -9,8 +9,8 @@
 typedef int tsm_keep_fn(void *ctx, const struct tsm_series *series, struct tsm_str field,
                         struct tsm_err *err);
 
-/* Renumbers the keys of a shard that tsm_source_open() has just opened. Keys outside s->share are
- * hidden, too. Malformed keys stay, so that readers report them. */
+/* Hides the keys that keep() rejects or that lie outside s->share, and renumbers the rest. Call it
+ * right after tsm_source_open(). Malformed keys stay, so that readers report them. */
 int tsm_shard_narrow(struct tsm_shard *s, tsm_keep_fn *keep, void *ctx, struct tsm_err *err);
 
 #endif

@@ -37,12 +37,12 @@ struct tsm_postings {
 
 struct tsm_postings *tsm_postings_new(struct tsm_account *account)
 {
-    struct tsm_account *asker = tsm_account_enter(account);
+    struct tsm_account *previous = tsm_account_enter(account);
     struct tsm_postings *p = tsm_calloc(1, sizeof *p);
     atomic_init(&p->shares, 1);
     p->account = account;
     pthread_mutex_init(&p->mutex, NULL);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
     return p;
 }
 
@@ -56,7 +56,7 @@ void tsm_postings_free(struct tsm_postings *p)
 {
     if (!p || atomic_fetch_sub(&p->shares, 1) > 1)
         return;
-    struct tsm_account *asker = tsm_account_enter(p->account);
+    struct tsm_account *previous = tsm_account_enter(p->account);
     for (size_t i = 0; i < p->names.n; i++) {
         tsm_free(p->tags[i].values);
         tsm_free(p->tags[i].next);
@@ -67,7 +67,7 @@ void tsm_postings_free(struct tsm_postings *p)
     tsm_arena_release(&p->arena);
     pthread_mutex_destroy(&p->mutex);
     tsm_free(p);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
 }
 
 /* ---- adding, with the mutex ------------------------------------------------------------------ */
@@ -133,13 +133,13 @@ static struct tag *tag_of(const struct reading *r)
     return &r->l->postings->tags[r->tag];
 }
 
-static uint32_t turn_to_tag(struct tsm_tag_source *s, struct tsm_str name)
+static uint32_t select_tag(struct tsm_tag_source *s, struct tsm_str name)
 {
     struct reading *r = (struct reading *)s;
     struct tsm_postings *p = r->l->postings;
     if (tsm_names_find(r->l->tags, r->l->ntags, name) == SIZE_MAX)
         return 0;
-    struct tsm_account *asker = tsm_account_enter(p->account);
+    struct tsm_account *previous = tsm_account_enter(p->account);
     pthread_mutex_lock(&p->mutex);
     r->tag = find_tag(p, name);
     catch_up(r->l, tag_of(r), name);
@@ -147,7 +147,7 @@ static uint32_t turn_to_tag(struct tsm_tag_source *s, struct tsm_str name)
     while (n > 0 && tag_of(r)->values[n - 1].first >= r->l->n)
         n--;
     pthread_mutex_unlock(&p->mutex);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
     return (uint32_t)n;
 }
 
@@ -197,7 +197,7 @@ static int give_series(struct tsm_tag_source *s, uint32_t v, struct tsm_series_n
 int tsm_postings_select(const struct tsm_posted *l, const struct tsm_wanted *w,
                         struct tsm_series_numbers *found, struct tsm_err *err)
 {
-    struct reading r = {{l->n, turn_to_tag, give_value, give_series, give_number}, .l = l};
+    struct reading r = {{l->n, select_tag, give_value, give_series, give_number}, .l = l};
     int rc = tsm_tag_select(&r.source, w, found, err);
     size_t size = found->n * sizeof(uint32_t);
     if (size && !found->own)
@@ -210,7 +210,7 @@ size_t tsm_postings_values(const struct tsm_posted *l, struct tsm_str tag, tsm_t
                            void *ctx)
 {
     struct reading r = {.l = l};
-    uint32_t n = turn_to_tag(&r.source, tag);
+    uint32_t n = select_tag(&r.source, tag);
     for (uint32_t v = 0; each && v < n; v++)
         each(ctx, text_of(&r, v));
     return n;

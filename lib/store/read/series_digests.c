@@ -1,4 +1,5 @@
-/* store/read/series_digests.c: makes an outline by one walk over the keys of a shard's files. */
+/* store/read/series_digests.c: computes the digests in one pass over the keys of a shard's
+ * files. */
 #include "store/read/series_digests.h"
 
 #define XXH_INLINE_ALL
@@ -14,7 +15,7 @@
 #include "base/banned.h"
 
 enum {
-    SMALL = 4096,    /* keys; with more, an outline only pays if it is used again */
+    SMALL = 4096,    /* With more keys, digests pay off only if they are reused. */
     KEY_BYTES = 256, /* so much of an index costs as much as a key */
 };
 
@@ -163,14 +164,14 @@ static struct tsm_series_digests *walk(struct tsm_reader *const *files, size_t n
 {
     struct maker k = {0};
     struct tsm_key_walk w;
-    bool sound = true;
+    bool intact = true;
     tsm_key_walk_start(&w, files, n);
-    while (sound && tsm_key_walk_next(&w))
-        sound = add_key(&k, &w);
+    while (intact && tsm_key_walk_next(&w))
+        intact = add_key(&k, &w);
     tsm_key_walk_release(&w);
-    for (size_t i = 0; i < n && sound; i++)
-        sound = tsm_reader_check(files[i], TSM_OK, NULL) == TSM_OK;
-    struct tsm_series_digests *o = sound && unescape_names(&k) ? pack(&k) : NULL;
+    for (size_t i = 0; i < n && intact; i++)
+        intact = tsm_reader_check(files[i], TSM_OK, NULL) == TSM_OK;
+    struct tsm_series_digests *o = intact && unescape_names(&k) ? pack(&k) : NULL;
     tsm_name_set_release(&k.names);
     tsm_name_set_release(&k.fields);
     tsm_free(k.types);
@@ -198,10 +199,10 @@ static bool open_keys(struct tsm_reader *r, struct tsm_reader **keys)
 static struct tsm_series_digests *make(const struct tsm_shard *s)
 {
     struct tsm_reader **files = tsm_calloc(s->nfiles + 1, sizeof(struct tsm_reader *));
-    bool sound = true;
-    for (size_t i = 0; i < s->nfiles && sound; i++)
-        sound = open_keys(s->files[i], &files[i]);
-    struct tsm_series_digests *o = sound ? walk(files, s->nfiles) : NULL;
+    bool intact = true;
+    for (size_t i = 0; i < s->nfiles && intact; i++)
+        intact = open_keys(s->files[i], &files[i]);
+    struct tsm_series_digests *o = intact ? walk(files, s->nfiles) : NULL;
     for (size_t i = 0; i < s->nfiles; i++)
         if (files[i] != s->files[i])
             tsm_reader_close(files[i]);
@@ -210,7 +211,7 @@ static struct tsm_series_digests *make(const struct tsm_shard *s)
 }
 
 /* Takes the cost of the walk from the budget, if that has it and it is at most `most`. */
-static bool pay(const struct tsm_shard *s, uint64_t most, uint64_t *budget)
+static bool charge(const struct tsm_shard *s, uint64_t most, uint64_t *budget)
 {
     uint64_t cost = 0;
     for (size_t i = 0; i < s->nfiles; i++) {
@@ -225,7 +226,7 @@ static bool pay(const struct tsm_shard *s, uint64_t most, uint64_t *budget)
 
 struct tsm_series_digests *tsm_series_digests_new(const struct tsm_shard *s, uint64_t *budget)
 {
-    return !s->live && !s->log && pay(s, SMALL, budget) ? make(s) : NULL;
+    return !s->live && !s->log && charge(s, SMALL, budget) ? make(s) : NULL;
 }
 
 const struct tsm_series_digests *tsm_series_digests_kept(const struct tsm_shard *s,
@@ -236,12 +237,12 @@ const struct tsm_series_digests *tsm_series_digests_kept(const struct tsm_shard 
     struct tsm_open_files *files = s->table->files;
     /* Files that are asked for again have shown that the cache can keep them. */
     if (atomic_load(&files->outline_tried) ||
-        !pay(s, atomic_exchange(&files->outline_wanted, true) ? UINT64_MAX : SMALL, budget) ||
+        !charge(s, atomic_exchange(&files->outline_wanted, true) ? UINT64_MAX : SMALL, budget) ||
         atomic_exchange(&files->outline_tried, true))
         return atomic_load(&files->outline);
-    struct tsm_account *asker = tsm_account_enter(NULL);
+    struct tsm_account *previous = tsm_account_enter(NULL);
     struct tsm_series_digests *o = make(s);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
     files->bytes += o ? o->bytes : 0;
     atomic_store(&files->outline, o);
     return o;

@@ -1,9 +1,9 @@
 /*
- * store/read/series_digests.h: the measurements of a shard's files, with a digest of each series.
+ * store/read/series_digests.h: lists the measurements of a shard's files, with series digests.
  *
- * Most shards have the same series as their neighbours. Outlines show that without reading a key.
- * An outline never changes. A daemon keeps it with the open files (store/read/open_files.h), so it
- * ends when these change. It ignores the shard's share.
+ * Most shards have the same series as their neighbours, which the digests show without reading a
+ * key. Digests are immutable, and ignore which series the group owns. A daemon caches them with the
+ * open files (store/read/open_files.h), and discards them when the files change.
  */
 #ifndef TSM_STORE_SERIES_DIGESTS_H
 #define TSM_STORE_SERIES_DIGESTS_H
@@ -11,52 +11,52 @@
 #include "base/finder.h"
 #include "store/read/shard.h"
 
-/* Of a set of keys with their types: the sum of their hashes. */
+/* The digest of a set of keys is the sum of the hashes of each key with its type. */
 struct tsm_keys_digest {
     uint64_t low, high;
 };
 
 struct tsm_series_digest {
-    struct tsm_str name; /* unescaped */
+    struct tsm_str name; /* the measurement's name, unescaped */
     struct tsm_keys_digest digest;
     const struct tsm_keys_digest *series;
     size_t nseries;
 };
 
-/* One allocation, for tsm_free(). */
+/* The digests of a shard are a single allocation, which tsm_free() releases. */
 struct tsm_series_digests {
     struct tsm_keys_digest digest;
     size_t bytes;
     size_t n;
-    struct tsm_series_digest measurements[]; /* ascending by name */
+    struct tsm_series_digest measurements[]; /* sorted by name */
 };
 
-/* The number of keys that one statement may read for outlines. */
+/* One statement may read at most this many keys to compute series digests. */
 enum { TSM_OUTLINE_BUDGET = 1 << 18 };
 
-/* The outline of a daemon's shard, which lives as long as s. Making it takes its keys from *budget.
- * NULL: the shard itself must be asked. It has values in memory or in a log, too many keys, a field
- * with two types, or damage, which is not reported here. Any thread. */
+/* Returns a daemon's cached digests, valid as long as s; thread-safe. Computing them subtracts the
+ * keys read from *budget. Returns NULL if the shard has values in memory or in a WAL, too many
+ * keys, a field with two types, or damage (not reported here): the caller must read the shard. */
 const struct tsm_series_digests *tsm_series_digests_kept(const struct tsm_shard *s,
                                                          uint64_t *budget);
-/* The same for any small shard, and the caller frees it. */
+/* Works like tsm_series_digests_kept(), for any small shard. The caller frees the result. */
 struct tsm_series_digests *tsm_series_digests_new(const struct tsm_shard *s, uint64_t *budget);
-/* NULL: there is no such measurement. *hint is 0 at first, and makes ascending names fast. */
+/* Finds a measurement, or returns NULL. *hint, 0 at first, speeds up lookups in sorted order. */
 const struct tsm_series_digest *tsm_series_digests_find(const struct tsm_series_digests *o,
                                                         struct tsm_str name, size_t *hint);
 
-/* Digests, numbered in the order in which they were added. A zeroed struct is empty. */
+/* This set numbers its digests in insertion order. A zeroed struct is empty. */
 struct tsm_digest_set {
     struct tsm_keys_digest *items;
     size_t n, cap;
     struct tsm_finder finder;
 };
 
-/* Returns its number, which is the old value of n if it is new. */
+/* Adds d unless the set has it, and returns its number. A new digest gets the old set->n. */
 size_t tsm_digest_set_add(struct tsm_digest_set *set, struct tsm_keys_digest d);
-/* If memory is short, only an equal set of series will be found. */
+/* Adds the digests of m and of each of its series. If memory is short, only m's own is added. */
 void tsm_digest_set_add_series(struct tsm_digest_set *set, const struct tsm_series_digest *m);
-/* Whether each series of m has been added, with the same fields and types. */
+/* Returns true if each series of m has been added, with the same fields and types. */
 bool tsm_digest_set_has_series(const struct tsm_digest_set *set, const struct tsm_series_digest *m);
 void tsm_digest_set_release(struct tsm_digest_set *set);
 

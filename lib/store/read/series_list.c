@@ -1,4 +1,4 @@
-/* store/read/series_list.c: unites the series of files, and merges those of memory into them. */
+/* store/read/series_list.c: merges the series of a shard's files and memtables into one list. */
 #include "store/read/series_list.h"
 
 #include "base/alloc.h"
@@ -10,10 +10,10 @@
 /* Returns the account to go back to. */
 static struct tsm_account *enter(struct tsm_account *account)
 {
-    struct tsm_account *asker = tsm_account_enter(account);
+    struct tsm_account *previous = tsm_account_enter(account);
     if (!account)
-        tsm_account_enter(asker);
-    return asker;
+        tsm_account_enter(previous);
+    return previous;
 }
 
 static struct tsm_series_list *new_list(struct tsm_account *account, struct tsm_period covered)
@@ -35,7 +35,7 @@ void tsm_series_list_free(struct tsm_series_list *l)
 {
     if (!l || atomic_fetch_sub(&l->shares, 1) > 1)
         return;
-    struct tsm_account *asker = enter(l->account);
+    struct tsm_account *previous = enter(l->account);
     if (!l->borrowed) {
         tsm_free(l->places);
         tsm_free(l->first);
@@ -47,7 +47,7 @@ void tsm_series_list_free(struct tsm_series_list *l)
     tsm_free(l->positions);
     tsm_free(l->seen);
     tsm_free(l);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
 }
 
 struct tsm_shard tsm_series_list_shard(const struct tsm_series_list *l, const struct tsm_shard *s)
@@ -129,10 +129,10 @@ int tsm_series_list_search(const struct tsm_shard *s, struct tsm_series_search s
         rc = tsm_file_search(s->files[i], s->table ? s->table->files->periods[i] : NULL, &search,
                              &ranges[i], err);
     if (rc == TSM_OK) {
-        struct tsm_account *asker = enter(account);
+        struct tsm_account *previous = enter(account);
         *l = new_list(account, search.covered);
         rc = unite(*l, s, ranges, err);
-        tsm_account_enter(asker);
+        tsm_account_enter(previous);
     }
     for (size_t i = 0; i < s->nfiles; i++)
         tsm_free(ranges[i].items);
@@ -146,17 +146,17 @@ int tsm_series_list_search(const struct tsm_shard *s, struct tsm_series_search s
 
 struct tsm_series_list *tsm_series_list_of(const struct tsm_shard *s, struct tsm_account *account)
 {
-    struct tsm_account *asker = enter(account);
+    struct tsm_account *previous = enter(account);
     struct tsm_series_list *l = new_list(account, TSM_ALWAYS);
     l->borrowed = true;
     list_series(l, s, NULL);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
     return l;
 }
 
 void tsm_series_list_find_periods(struct tsm_series_list *l, const struct tsm_shard *s)
 {
-    struct tsm_account *asker = enter(l->account);
+    struct tsm_account *previous = enter(l->account);
     struct tsm_shard listed = tsm_series_list_shard(l, s);
     l->periods = tsm_realloc_array(NULL, l->nseries + 1, sizeof *l->periods);
     for (size_t i = 0; i < l->nseries; i++) {
@@ -169,7 +169,7 @@ void tsm_series_list_find_periods(struct tsm_series_list *l, const struct tsm_sh
                 tsm_period_add_key(&l->periods[i], s->files[p->file], p->position);
         }
     }
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
 }
 
 /* ---- memory ---------------------------------------------------------------------------------- */
@@ -401,9 +401,9 @@ void tsm_series_list_add(struct tsm_series_list **l, const struct tsm_shard *s,
     struct tsm_series_list *old = *l;
     if (fresh->n == 0 && old->places)
         return;
-    struct tsm_account *asker = enter(old->account);
+    struct tsm_account *previous = enter(old->account);
     *l = merged(old, s, fresh);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
     tsm_series_list_free(old);
 }
 
@@ -417,7 +417,7 @@ bool tsm_series_list_update(struct tsm_series_list **l, const struct tsm_shard *
             return false;
     if (v->n == 0)
         return true;
-    struct tsm_account *asker = enter((*l)->account);
+    struct tsm_account *previous = enter((*l)->account);
     size_t *seen = tsm_calloc(v->n, sizeof *seen);
     for (size_t i = 0; i < v->n && i < (*l)->nseen; i++)
         seen[i] = (*l)->seen[i];
@@ -430,6 +430,6 @@ bool tsm_series_list_update(struct tsm_series_list **l, const struct tsm_shard *
         tsm_free(seen);
     }
     tsm_free(fresh.items);
-    tsm_account_enter(asker);
+    tsm_account_enter(previous);
     return true;
 }

@@ -1,8 +1,8 @@
 /*
- * store/read/series_list.h: some series of a shard, with numbers for their keys.
+ * store/read/series_list.h: a list of selected series of a shard, with a table of their keys.
  *
- * A list is made of files, and then gets the series of memory. Once it is shared it never changes:
- * an addition makes a new list, which compares only the new series and copies the other numbers.
+ * A list is built from the files, and then extended from the memtables. A shared list is immutable:
+ * an addition creates a new list, comparing only the new series and copying the rest.
  */
 #ifndef TSM_STORE_SERIES_LIST_H
 #define TSM_STORE_SERIES_LIST_H
@@ -13,49 +13,51 @@
 
 struct tsm_series_list {
     atomic_uint shares;
-    struct tsm_account *account; /* of a list that is kept; NULL: that of the thread counts it */
-    /* as in struct tsm_shard */
+    struct tsm_account *account; /* a cached list's memory account; NULL uses the thread's */
+    /* The next five members form the key table, as in struct tsm_shard. */
     size_t nkeys;
     struct tsm_place *places;
     uint32_t *first;
     struct tsm_extra_key *extras;
     size_t nextras;
-    bool borrowed; /* places and first are not its own */
+    bool borrowed; /* True if the list does not own `places` and `first`. */
 
-    struct tsm_shard_series *series; /* in the order of the keys */
+    struct tsm_shard_series *series; /* the series, in the order of their keys */
     size_t nseries;
-    bool unsorted;              /* tsm_shard_series_sort() would change that order */
-    struct tsm_period *periods; /* per series: it has no values outside; or NULL */
-    struct tsm_period covered;  /* nothing within it was left out for its times */
-    /* Postings number the series as they came. `positions` has their numbers in `series`, or is
-     * NULL when these are the same. */
-    struct tsm_postings *postings; /* or NULL */
+    bool unsorted;              /* True if tsm_shard_series_sort() would reorder `series`. */
+    struct tsm_period *periods; /* for each series, a range that contains all its values; or NULL */
+    struct tsm_period covered;  /* No series with values in this range was filtered out by time. */
+    /* The tag index `postings`, which may be NULL, numbers series in insertion order. `positions`
+     * maps these numbers to indexes in `series`, or is NULL if they are equal. */
+    struct tsm_postings *postings;
     uint32_t *positions;
-    size_t *seen; /* as for tsm_memory_arrivals() */
+    size_t *seen; /* for each memtable, the column at which tsm_memory_arrivals() resumes */
     size_t nseen;
 };
 
-/* Searches the indexes of the files of s. */
+/* Sets *l to a new list of the series in the files of s that may match `search`. */
 int tsm_series_list_search(const struct tsm_shard *s, struct tsm_series_search search,
                            struct tsm_account *account, struct tsm_series_list **l,
                            struct tsm_err *err);
-/* All keys of a shard that has numbers and no memory. The numbers must outlive the list. */
+/* Lists all series of a shard without memtables. The shard's key table must be built, and must
+ * outlive the list. */
 struct tsm_series_list *tsm_series_list_of(const struct tsm_shard *s, struct tsm_account *account);
-/* Sets l->periods, before l is shared or gets anything of memory. */
+/* Computes l->periods. Call it before l is shared or extended from memtables. */
 void tsm_series_list_find_periods(struct tsm_series_list *l, const struct tsm_shard *s);
 
-/* Replaces *l by a list with these series, too, which are sorted for it. A reader with memory needs
- * this call or the next one even when there is nothing to add. */
+/* Sorts `fresh`, and replaces *l with a list that includes its series. A reader with memtables must
+ * call this or tsm_series_list_update(), even when there is nothing to add. */
 void tsm_series_list_add(struct tsm_series_list **l, const struct tsm_shard *s,
                          struct tsm_arrivals *fresh);
-/* Adds what memory has of a measurement (name.p NULL: of all) and *l lacks. False: *l has more than
- * this reader may see. All readers of a list have the same memtables, or the first ones of them. */
+/* Adds the memtable series that *l lacks, for one measurement or for all if name.p is NULL. Returns
+ * false if *l is newer than this reader's snapshot. All readers of a list must have the same
+ * sequence of memtables, or a prefix of it. */
 bool tsm_series_list_update(struct tsm_series_list **l, const struct tsm_shard *s,
                             struct tsm_str name);
 
-/* The shard with the keys of the list, and without views. */
+/* Returns a shallow copy of s that uses the list's key table and has no `views`. */
 struct tsm_shard tsm_series_list_shard(const struct tsm_series_list *l, const struct tsm_shard *s);
 struct tsm_series_list *tsm_series_list_share(struct tsm_series_list *l);
-void tsm_series_list_free(struct tsm_series_list *l); /* NULL is allowed */
+void tsm_series_list_free(struct tsm_series_list *l); /* Drops a reference; l may be NULL. */
 
 #endif
