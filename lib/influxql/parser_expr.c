@@ -1,4 +1,4 @@
-/* influxql/parser_expr.c: expressions. */
+/* influxql/parser_expr.c: parses InfluxQL expressions, including IN and BETWEEN. */
 #include "base/alloc.h"
 #include "base/num.h"
 #include "influxql/parser_impl.h"

@@ -1,5 +1,7 @@
-/* influxql/short_form.c: the parentheses of a short form are the only ones on no line of the
- * text. */
+/*
+ * influxql/short_form.c: checks and expands IN and BETWEEN. An expansion is recognised by its
+ * parentheses, which are the only ones whose line number is NO_LINE.
+ */
 #include "influxql/short_form.h"
 
 #include "influxql/extension.h"

@@ -1,6 +1,6 @@
 /*
- * influxql/short_form.h: IN and BETWEEN. The parser turns them into comparisons in parentheses, so
- * a printed statement is plain InfluxQL.
+ * influxql/short_form.h: IN and BETWEEN are short forms of several comparisons. The parser expands
+ * them in parentheses, so a printed statement is plain InfluxQL.
  */
 #ifndef TSM_INFLUXQL_SHORT_FORM_H
 #define TSM_INFLUXQL_SHORT_FORM_H
@@ -10,24 +10,24 @@
 struct tsm_short_form {
     bool between, negated;
     const struct tsm_expr *subject;
-    struct tsm_expr **values; /* the list, or both bounds */
+    struct tsm_expr **values; /* the list of IN, or the two bounds of BETWEEN */
     size_t n;
 };
 
-/* Whether e is known to be a tag, a string or a boolean. */
+/* Returns true if e is known to be a tag, a string or a boolean. */
 bool tsm_expr_has_no_order(const struct tsm_expr *e);
 #define TSM_BETWEEN_NEEDS_ORDER \
     "BETWEEN takes numbers or time; for tags and strings write IN ('a', 'b') or =~ /^[a-c]/"
 
-/* Why the comparisons would not mean what the form says; NULL: they do. */
+/* Returns an error message if expanding f would change its meaning, or NULL if f is valid. */
 const char *tsm_short_form_fault(const struct tsm_short_form *f);
-/* The comparisons. They also replace f->values. */
+/* Returns the condition that f stands for. Overwrites each of f->values with its comparison. */
 struct tsm_expr *tsm_short_form_expand(struct tsm_arena *a, struct tsm_short_form *f);
 
-/* Whether e is a result of tsm_short_form_expand(); and whether a query has one. */
+/* These return true if e is, or the query contains, a result of tsm_short_form_expand(). */
 bool tsm_expr_is_short_form(const struct tsm_expr *e);
 bool tsm_ast_has_short_form(const struct tsm_ast *ast);
-/* The x of a parsed x BETWEEN a AND b; NULL: e is something else. */
+/* Returns x if e is the expansion of `x BETWEEN a AND b`, and NULL otherwise. */
 const struct tsm_expr *tsm_between_subject(const struct tsm_expr *e);
 
 #endif

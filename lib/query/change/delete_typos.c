@@ -1,4 +1,4 @@
-/* query/change/delete_typos.c: looks at both sides of each comparison. */
+/* query/change/delete_typos.c: checks both sides of each comparison for a mistyped name. */
 #include "query/change/delete_typos.h"
 
 #include "base/similar.h"
@@ -66,7 +66,7 @@ static int refuse_name(struct search *s, const struct side *side, struct tsm_exp
                        text_of(s, variable(side->own->u.var.name, TSM_DATA_TAG)));
 }
 
-/* ---- the kinds of slips ---------------------------------------------------------------------- */
+/* ---- the kinds of typos ---------------------------------------------------------------------- */
 
 static bool has(const struct search *s, struct tsm_str name, enum tsm_data_type kind)
 {

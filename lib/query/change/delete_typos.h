@@ -1,7 +1,7 @@
 /*
- * query/change/delete_typos.h: finds names in a condition that are plainly mistakes.
+ * query/change/delete_typos.h: finds misspelt and wrongly quoted names in a delete's condition.
  *
- * An unknown name is an empty tag, and scripts rely on that. But then `staus != 'ok'`,
+ * An unknown name counts as an empty tag, and scripts rely on that. As a result, `staus != 'ok'`,
  * `host != "a"` and `'host' != 'a'` are true for all rows.
  */
 #ifndef TSM_QUERY_DELETE_TYPOS_H
@@ -11,22 +11,22 @@
 #include "base/names.h"
 #include "influxql/ast.h"
 
-/* What the measurements of a statement have. */
+/* The tag keys, field keys and tag values of the measurements that a statement names. */
 struct tsm_typo_schema {
-    const struct tsm_name_set *keys; /* of the kinds TSM_DATA_TAG and TSM_DATA_ANY_FIELD */
-    /* 1 if a series has this value of the tag; else 0 or an error. */
+    const struct tsm_name_set *keys; /* tag keys (TSM_DATA_TAG), fields (TSM_DATA_ANY_FIELD) */
+    /* Returns 1 if a series has this value of the tag, 0 if none has, or a negative error code. */
     int (*has_value)(void *ctx, struct tsm_str tag, struct tsm_str value, struct tsm_err *err);
     void *ctx;
 };
 
-/* Whether e names a field or a tag. */
+/* Returns true if e names a field or a tag. */
 bool tsm_delete_is_name(const struct tsm_expr *e);
-/* Whether a reduced comparison is true for all series if its names are empty tags. */
+/* Returns true if a constant-folded comparison holds when all names in it are empty tags. */
 bool tsm_delete_is_wide(const struct tsm_expr *term);
 
-/* Whether some schema would make tsm_delete_check_typos() refuse the condition. */
+/* Returns false if tsm_delete_check_typos() would accept the condition with any schema. */
 bool tsm_delete_may_have_typo(const struct tsm_expr *condition);
-/* TSM_EQUERY: the message has the form that was probably meant. */
+/* Fails with TSM_EQUERY if the condition has a likely typo. The message suggests a correction. */
 int tsm_delete_check_typos(const struct tsm_expr *condition, const struct tsm_typo_schema *schema,
                            struct tsm_err *err);
 

@@ -1,19 +1,20 @@
-/* query/change/edit_plan.h: what an edit tells its database before the first change. */
+/* query/change/edit_plan.h: describes an edit of points to the database, before any is changed. */
 #ifndef TSM_QUERY_EDIT_PLAN_H
 #define TSM_QUERY_EDIT_PLAN_H
 
 #include "meta/meta_db.h"
 
-/* A name that does not apply is empty. */
+/* Names that do not apply to the edit are empty. */
 struct tsm_edit_plan {
     struct tsm_str rp;
-    int64_t latest;                /* of the times that are shifted forward in that policy */
-    struct tsm_str source, target; /* measurements; a new target is placed like the source */
-    struct tsm_str tag;            /* that points of the source lose */
-    bool dry_run;                  /* nothing is placed */
+    int64_t latest;                /* the latest timestamp that a forward shift produces in rp */
+    struct tsm_str source, target; /* measurements; a new target gets the source's placement */
+    struct tsm_str tag;            /* the tag that the edit removes from the source's points */
+    bool dry_run;                  /* only check the plan, and leave the cluster map unchanged */
 };
 
-/* Edits may pass the write limits where points exist. Nobody may shift points beyond them. */
+/* Fails with TSM_EQUERY if the edit shifts points beyond the retention policy's FUTURE LIMIT.
+ * Points that already exist outside the write limits may be edited. */
 static inline int tsm_edit_plan_check(const struct tsm_edit_plan *p, const struct tsm_database *db,
                                       int64_t now, struct tsm_err *err)
 {

@@ -1,4 +1,6 @@
-/* query/change/missed.c: a place for changes that consists of one file of one shard. */
+/*
+ * query/change/missed.c: replays missed deletes on a tsm_change_place that exposes only one file.
+ */
 #include "query/change/missed.h"
 
 #include "query/change/change_place.h"
@@ -59,7 +61,7 @@ static bool is_for(const struct tsm_inventory *v, size_t missed, const char *nam
     return tsm_inventory_data_file(v, v->missed[missed].name) == tsm_inventory_data_file(v, name);
 }
 
-/* Unless the file has missed more than so many deletes by now. */
+/* Records that the file has caught up, unless it has missed further deletes in the meantime. */
 static int note_applied(const struct stale_file *f, size_t applied, struct tsm_err *err)
 {
     const struct tsm_inventory *old = f->inventory;

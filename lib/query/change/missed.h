@@ -4,8 +4,8 @@
 
 #include "sys/fs.h"
 
-/* For all stale files (store/inventory/inventory.h) in the folder of this shard. Takes the shard's locks,
- * and may run beside a daemon. */
+/* Applies the missed deletes to all stale files (store/inventory/inventory.h) in the shard's
+ * folder. Takes the shard's locks, so a daemon may be running. */
 int tsm_missed_deletes_apply(const struct tsm_fs *fs, const char *folder, uint64_t shard,
                              const char *holder, struct tsm_err *err);
 

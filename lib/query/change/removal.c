@@ -1,4 +1,4 @@
-/* query/change/removal.c: a series is spelt once for all its adjacent spans. */
+/* query/change/removal.c: encodes and decodes removals. Adjacent spans share their series key. */
 #include "query/change/removal.h"
 
 #include "base/pack.h"

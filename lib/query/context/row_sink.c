@@ -1,4 +1,4 @@
-/* query/context/row_sink.c: a sink that takes batches apart. */
+/* query/context/row_sink.c: implements a result sink that splits batches into single rows. */
 #include "query/context/row_sink.h"
 
 #include "base/banned.h"

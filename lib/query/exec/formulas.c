@@ -1,4 +1,4 @@
-/* query/exec/formulas.c: gives the values that project.c and subquery.c would, without nulls. */
+/* query/exec/formulas.c: evaluates formulas as project.c and subquery.c would, but omits nulls. */
 #include "query/exec/formulas.h"
 
 #include <math.h>

@@ -1,4 +1,4 @@
-/* query/exec/interval_bounds.c: walks through time from one border to the next. */
+/* query/exec/interval_bounds.c: builds the table by stepping from one time boundary to the next. */
 #include "query/exec/interval_bounds.h"
 
 #include "base/alloc.h"
@@ -6,7 +6,7 @@
 #include "query/exec/window.h"
 #include "base/banned.h"
 
-/* ---- what makes borders ---------------------------------------------------------------------- */
+/* ---- what makes boundaries ------------------------------------------------------------------- */
 
 struct causes {
     const struct tsm_expr *parts[TSM_DATE_PARTS]; /* those that occur */
@@ -75,7 +75,7 @@ int64_t tsm_interval_bounds_step(const struct tsm_run *r)
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
-struct maker {
+struct builder {
     struct tsm_interval_bounds *b;
     const struct tsm_compiled *c;
     struct causes causes;
@@ -91,7 +91,7 @@ static uint32_t add_slot(struct tsm_interval_bounds *b, int64_t t)
     return (uint32_t)b->nslots++;
 }
 
-static uint32_t slot_at(struct maker *k, int64_t t)
+static uint32_t slot_at(struct builder *k, int64_t t)
 {
     struct tsm_interval_bounds *b = k->b;
     if (k->c->nparts == 0)
@@ -114,7 +114,7 @@ static uint32_t slot_at(struct maker *k, int64_t t)
 
 /* Adds the piece that begins at t, and returns its end. Equal neighbours become one piece, so that
  * a month, say, can hold whole blocks. */
-static int64_t add_piece(struct maker *k, int64_t t, bool passes)
+static int64_t add_piece(struct builder *k, int64_t t, bool passes)
 {
     struct tsm_interval_bounds *b = k->b;
     if (t >= k->window.end)
@@ -135,7 +135,7 @@ static int64_t add_piece(struct maker *k, int64_t t, bool passes)
 int tsm_interval_bounds_make(struct tsm_interval_bounds *b, const struct tsm_run *r, int64_t tmin,
                              int64_t tmax, struct tsm_err *err)
 {
-    struct maker k = {.b = b, .c = r->c, .window = tsm_window_at(r->c, tmin)};
+    struct builder k = {.b = b, .c = r->c, .window = tsm_window_at(r->c, tmin)};
     struct tsm_program_space *space = tsm_program_space_new();
     unsigned rounds = 0;
     int code = TSM_OK;

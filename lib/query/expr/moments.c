@@ -1,8 +1,8 @@
 /*
- * query/expr/moments.c: exact sums of values and squares.
+ * query/expr/moments.c: sums values and their squares exactly.
  *
- * A double has 53 digits. So those whose exponent is at most 10 below the largest one are 64-bit
- * integers with a common unit, and are summed as such. The others get another round.
+ * A double has 53 significant bits. So all values whose exponent is at most 10 below the largest
+ * can be scaled to 64-bit integers and summed as such. Smaller values are summed in further passes.
  */
 #include "query/expr/moments.h"
 
@@ -24,7 +24,7 @@ enum {
     CHUNK = 512,    /* doubles that are converted at a time */
 };
 
-typedef unsigned __int128 twin; /* two words */
+typedef unsigned __int128 uint128; /* two words */
 
 /* ---- long numbers ---------------------------------------------------------------------------- */
 
@@ -38,7 +38,7 @@ static inline void add_words(uint64_t *to, size_t size, const uint64_t *x, size_
                              size_t bit)
 {
     uint64_t below = 0;
-    twin sum = 0;
+    uint128 sum = 0;
     for (size_t i = bit / 64, k = 0; i < size; i++, k++) {
         uint64_t word = k < n ? x[k] : fill;
         sum = (sum >> 64) + to[i] + (word << bit % 64 | below >> 1 >> (63 - bit % 64));
@@ -50,9 +50,9 @@ static inline void add_words(uint64_t *to, size_t size, const uint64_t *x, size_
 /* Adds x * factor to the first n words of `to`, and stores the carry in the next one. */
 static void add_product(uint64_t *to, const uint64_t *x, size_t n, uint64_t factor)
 {
-    twin sum = 0;
+    uint128 sum = 0;
     for (size_t i = 0; i < n; i++) {
-        sum = (sum >> 64) + to[i] + (twin)x[i] * factor;
+        sum = (sum >> 64) + to[i] + (uint128)x[i] * factor;
         to[i] = (uint64_t)sum;
     }
     to[n] = (uint64_t)(sum >> 64);
@@ -72,7 +72,7 @@ static double round_words(const uint64_t *x, size_t n, int *exponent)
 {
     while (n > 2 && x[n - 1] == 0)
         n--;
-    twin digits = (twin)x[n - 1] << 64 | x[n - 2];
+    uint128 digits = (uint128)x[n - 1] << 64 | x[n - 2];
     for (size_t i = 0; i < n - 2; i++)
         digits |= x[i] != 0;
     *exponent = 64 * ((int)n - 2);
@@ -110,11 +110,11 @@ static void widen(struct tsm_moments *m, size_t low, size_t end, struct tsm_aren
 
 static inline void sum_squares(const uint64_t *v, size_t n, bool is_signed, uint64_t out[3])
 {
-    twin low = 0;
+    uint128 low = 0;
     uint64_t high = 0;
     for (size_t i = 0; i < n; i++) {
-        twin square = is_signed ? (twin)((__int128)(int64_t)v[i] * (int64_t)v[i])
-                                : (twin)v[i] * v[i];
+        uint128 square = is_signed ? (uint128)((__int128)(int64_t)v[i] * (int64_t)v[i])
+                                   : (uint128)v[i] * v[i];
         high += __builtin_add_overflow(low, square, &low);
     }
     out[0] = (uint64_t)low;
@@ -273,7 +273,7 @@ double tsm_moments_deviation(const struct tsm_moments *m)
     add_product(spread, m->words + size, square_words(m), n);
     add_words(spread, 2 * size, squared, 2 * size, 0, 0);
     int exponent;
-    double variance = round_words(spread, 2 * size, &exponent) / (double)((twin)n * (n - 1));
+    double variance = round_words(spread, 2 * size, &exponent) / (double)((uint128)n * (n - 1));
     return ldexp(sqrt(variance), exponent / 2 + 64 * m->low - ONE);
 }
 

@@ -13,28 +13,29 @@
 
 /* A zeroed struct has no values. The functions keep `words` in the arena that they are given. */
 struct tsm_moments {
-    uint64_t n, nans; /* all values; those that are NaN, and not in the sums */
+    uint64_t n, nans; /* the count of all values, and of the NaNs, which the sums leave out */
     /* The sum in `size` words, in two's complement; then the squares in 2 * size - 1. The lowest
      * words come first. No value reaches into the last word of the sum, so 2^63 of them fit. */
     uint64_t *words;
-    uint8_t low, size; /* low: words that are left out below the sum; twice as many for squares */
-    bool infinite;     /* a value was infinite */
+    /* The sum has `size` words and omits `low` zero words below them; the squares omit 2 * low. */
+    uint8_t low, size;
+    bool infinite; /* a value was infinite */
 };
 
-enum { TSM_MOMENTS_BYTES = 64 }; /* in the arena, unless the magnitudes are far apart */
+enum { TSM_MOMENTS_BYTES = 64 }; /* the arena space of `words`, if magnitudes are similar */
 
-/* Adds n numbers of the type. */
+/* Adds the array v of n floats, integers or unsigned integers, as `type` says. */
 void tsm_moments_add(struct tsm_moments *m, enum tsm_type type, const void *v, size_t n,
                      struct tsm_arena *a);
 /* Adds the values of x. m does not refer to x afterwards. */
 void tsm_moments_join(struct tsm_moments *m, const struct tsm_moments *x, struct tsm_arena *a);
-/* The sample standard deviation. NaN: there are fewer than two values, or one is infinite. As in
- * influxd, values that are NaN are left out, and several of them alone give -0. */
+/* Returns the sample standard deviation, or NaN for fewer than two values or an infinite one. As in
+ * influxd, NaN values are ignored, and an input of several NaNs and nothing else gives -0. */
 double tsm_moments_deviation(const struct tsm_moments *m);
 
-/* The sums as bytes in the arena (docs/format/node-requests.md). */
+/* Serialises the sums into the arena (docs/format/node-requests.md). */
 struct tsm_str tsm_moments_pack(const struct tsm_moments *m, struct tsm_arena *a);
-/* Adds the packed sums of n values. False: the bytes are invalid, and m is unchanged. */
+/* Adds the serialised sums of n values. Returns false, with m unchanged, if they are invalid. */
 bool tsm_moments_join_packed(struct tsm_moments *m, struct tsm_str packed, uint64_t n,
                              struct tsm_arena *a);
 

@@ -1,4 +1,4 @@
-/* query/expr/rank.c: narrows a range of keys, which are unsigned and sort as their numbers do. */
+/* query/expr/rank.c: selects by histograms of keys: unsigned integers that sort like the values. */
 #include "query/expr/rank.h"
 
 #include <math.h>

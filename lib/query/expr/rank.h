@@ -1,9 +1,9 @@
 /*
- * query/expr/rank.h: finds the number of a given rank without keeping all numbers.
+ * query/expr/rank.h: finds the k-th smallest number without keeping all numbers in memory.
  *
- * The caller passes the same numbers several times, in any order and from several threads. Each
- * pass counts them in the buckets of a range. The bucket with the rank is the next range. Once that
- * has few numbers, a last pass collects them.
+ * The caller supplies the same numbers in several passes, in any order and from several threads.
+ * Each pass builds a histogram of a value range, and the bucket that contains the rank becomes the
+ * next range. Once the range has few numbers, a last pass collects them.
  */
 #ifndef TSM_QUERY_RANK_H
 #define TSM_QUERY_RANK_H
@@ -12,37 +12,38 @@
 
 struct tsm_rank_found {
     union tsm_num v;
-    union tsm_num before; /* the number of the rank below, if there is one */
-    /* A sort may put another point at the rank: there are equal numbers, or NaN. */
+    union tsm_num before; /* the value that precedes v in sorted order, if there is one */
+    /* True if a sort could put another point at this rank, because of equal values or a NaN. */
     bool ambiguous;
-    bool located; /* the next two are set: the earliest point with v; of those, the first series */
+    bool located; /* t and series are set, to the earliest point with v (ties: first series) */
     int64_t t;
     size_t series;
 };
 
-/* Takes about `memory` bytes at most. With less, more passes are needed. */
+/* Creates a search that uses at most about `memory` bytes. Less memory means more passes. */
 struct tsm_rank *tsm_rank_new(enum tsm_type type, unsigned threads, size_t memory);
 void tsm_rank_free(struct tsm_rank *r);
-/* May save a pass: takes the first range from a sample, which is changed. fraction: of the numbers
- * that are below the rank. The first pass must then skip no block. */
+/* Estimates the first value range from a sample, which is overwritten, and so may save a pass.
+ * `fraction` is the rank divided by the count. The first pass must then skip no block. */
 void tsm_rank_guess(struct tsm_rank *r, union tsm_num *sample, size_t n, double fraction);
 
-/* Passes n numbers of a series. t may be NULL. */
+/* Adds n numbers of a series to the current pass. Their timestamps t may be NULL. */
 void tsm_rank_add(struct tsm_rank *r, unsigned thread, size_t series, const int64_t *t,
                   const union tsm_num *v, size_t n);
-/* Whether this pass can do without a block. */
+/* Returns true if the current pass can skip the block that has this summary. */
 bool tsm_rank_skips(const struct tsm_rank *r, const struct tsm_summary *s);
-/* How many numbers this pass has had in its range. Without a guess the first range has all. */
+/* Counts this pass's numbers within its value range: all of them in a first pass without guess. */
 uint64_t tsm_rank_count(const struct tsm_rank *r);
-/* Ends a pass. at: the rank, from 0; the same each time. False: there is no such rank, or the
- * numbers were not those of the pass before. */
+/* Ends a pass and narrows the value range. `at` is the zero-based rank, the same in every pass.
+ * Returns false if there is no such rank, or if the numbers differed from the previous pass. */
 bool tsm_rank_narrow(struct tsm_rank *r, uint64_t at);
-/* False: another pass is needed. One more locates the point, if that has not happened yet. */
+/* Fills *found and returns true if the value is known; false means that another pass is needed. If
+ * found->located is still false, one more pass finds the value's time and series. */
 bool tsm_rank_result(const struct tsm_rank *r, struct tsm_rank_found *found);
 
-/* The position of a percentile in n sorted values. False: there is none. */
+/* Sets *at to the index of a percentile in n sorted values. Returns false if out of range. */
 bool tsm_percentile_at(size_t n, double percentile, size_t *at);
-/* The least number of values that have this percentile if, and only if, n values have it. */
+/* Returns the least positive count for which tsm_percentile_at() succeeds or fails as for n. */
 size_t tsm_percentile_copies(size_t n, double percentile);
 
 #endif

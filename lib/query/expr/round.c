@@ -1,4 +1,4 @@
-/* query/expr/round.c: all powers of ten that are used here are exact, as integers and as floats. */
+/* query/expr/round.c: rounds with powers of ten that are exact as integers and as floats. */
 #include "query/expr/round.h"
 
 #include <math.h>

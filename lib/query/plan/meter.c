@@ -1,7 +1,7 @@
 /*
- * query/plan/meter.c: makes the hidden subquery of a meter function. Conditions on tags and fields
- * stay where they are, and choose its points. Those on date parts, also in subqueries, are
- * collected in `when`.
+ * query/plan/meter.c: builds the hidden subquery of a meter function. Conditions on tags and fields
+ * stay in place and select the points. Conditions on date parts, also those in subqueries, are
+ * collected in tsm_meter.when.
  */
 #include "query/plan/meter.h"
 
@@ -9,7 +9,7 @@
 #include "query/plan/terms.h"
 #include "base/banned.h"
 
-struct maker {
+struct builder {
     struct tsm_arena *a;
     const struct tsm_meter *m;
     struct tsm_terms when;
@@ -34,7 +34,7 @@ static bool name_part(void *subquery, const struct tsm_expr *e)
 
 /* Collects the terms about time, and returns the others. below: the SELECT whose columns the
  * condition may name, or NULL. shared: the terms hold for all rows that the function gets. */
-static struct tsm_expr *split(struct maker *k, const struct tsm_expr *condition,
+static struct tsm_expr *split(struct builder *k, const struct tsm_expr *condition,
                               struct tsm_compiled *below, bool shared)
 {
     struct tsm_terms all = {0}, others = {0};
@@ -68,7 +68,7 @@ static bool needs_source(const struct tsm_select *s, size_t source)
     return s->joins || s->nsources == 1;
 }
 
-static void group_by_all_tags(struct maker *k, struct tsm_compiled *c)
+static void group_by_all_tags(struct builder *k, struct tsm_compiled *c)
 {
     struct tsm_terms all = {0};
     for (size_t i = 0; i < c->ndimensions; i++)
@@ -85,7 +85,7 @@ struct place {
 };
 
 /* Changes c, and replaces its subqueries by changed copies. */
-static void rewrite(struct maker *k, struct tsm_compiled *c, struct place at)
+static void rewrite(struct builder *k, struct tsm_compiled *c, struct place at)
 {
     size_t n = c->stmt->nsources;
     at.plain = at.plain && !c->ncalls && !tsm_compiled_has_limits(c);
@@ -134,7 +134,7 @@ static bool splits_seconds(const struct tsm_meter *m)
 int tsm_meter_compile(const struct tsm_compiled *c, struct tsm_meter *m, struct tsm_compiled *out,
                       struct tsm_err *err)
 {
-    struct maker k = {.a = c->arena, .m = m, .end = TSM_TIME_MAX};
+    struct builder k = {.a = c->arena, .m = m, .end = TSM_TIME_MAX};
     const struct tsm_function_row *row = tsm_function_row(m->fn);
     if (!tsm_function_row_takes(row, m->type))
         return tsm_err_set(err, TSM_EQUERY, "%s() takes numbers, but %.*s is a %s", row->name,

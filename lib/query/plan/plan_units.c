@@ -1,9 +1,9 @@
 /*
- * query/plan/plan_units.c: goes through the shards of each measurement from one end of time.
+ * query/plan/plan_units.c: scans each measurement's shards, oldest or newest first, to prune them.
  *
- * A series is settled when the condition rejects it, or when its group has enough rows of all its
- * fields in the shards so far. A shard whose outline has only settled series gets no unit. A shard
- * without an outline is listed, and dropped if that shows the same.
+ * A series is satisfied when the condition rejects it, or when its group has enough rows of all its
+ * fields in the shards so far. A shard whose series digests show only satisfied series is skipped.
+ * A shard without digests has its series listed, and is dropped if all are satisfied.
  */
 #include "query/plan/plan_units.h"
 
@@ -34,7 +34,7 @@ struct pass {
     struct chooser *k;
     bool last;   /* it begins with the last shard */
     bool counts; /* a group can have enough rows */
-    struct tsm_digest_set settled;
+    struct tsm_digest_set satisfied;
     struct tsm_name_set groups;
     uint64_t *rows; /* groups x ends */
     size_t caprows;
@@ -66,8 +66,8 @@ static uint64_t *rows_of_group(struct pass *w, const struct tsm_unit *u, size_t 
 }
 
 struct verdict {
-    bool needed;    /* the unit may have rows of the answer */
-    bool unsettled; /* further shards with these series may, too */
+    bool needed;     /* the unit may have rows of the answer */
+    bool needs_more; /* further shards with these series may, too */
 };
 
 /* Adds the rows of a set to *rows, until the end has enough. */
@@ -101,7 +101,7 @@ static bool has_key(const struct tsm_plan *p, const struct tsm_unit *u,
 }
 
 /* counts: the unit's rows come before those of further shards, and there are such shards. */
-static int judge(struct pass *w, const struct tsm_unit *u, bool counts, struct verdict *v)
+static int count_unit(struct pass *w, const struct tsm_unit *u, bool counts, struct verdict *v)
 {
     struct tsm_plan *p = w->k->p;
     int code = TSM_OK;
@@ -113,7 +113,7 @@ static int judge(struct pass *w, const struct tsm_unit *u, bool counts, struct v
                 continue;
             v->needed = true;
             code = counts ? count_set(w->k, u, &u->sets[i], end, &rows[e]) : TSM_OK;
-            v->unsettled = v->unsettled || rows[e] < end->rows;
+            v->needs_more = v->needs_more || rows[e] < end->rows;
         }
     }
     return code;
@@ -168,12 +168,12 @@ static int examine(struct pass *w, size_t i, bool final, struct verdict *v)
     struct tsm_unit *u = &k->units[i], unlisted = *u;
     int code = slot->kept || !k->list ? TSM_OK : k->list(k->ctx, u);
     if (!code && w->counts)
-        code = judge(w, u, !final && !slot->overlaps, v);
+        code = count_unit(w, u, !final && !slot->overlaps, v);
     else
-        v->needed = v->unsettled = !k->p->needs || !k->list || u->nsets;
+        v->needed = v->needs_more = !k->p->needs || !k->list || u->nsets;
     /* A series that was left out for its times may count in another shard. */
-    v->unsettled = v->unsettled ||
-                   !are_files_within(unlisted.shard, k->p->needs->tmin, k->p->needs->tmax);
+    v->needs_more = v->needs_more ||
+                    !are_files_within(unlisted.shard, k->p->needs->tmin, k->p->needs->tmax);
     /* Which of two equal points wins there depends on all shards of their group. */
     if (slot->overlaps && v->needed)
         w->counts = false;
@@ -185,19 +185,19 @@ static int examine(struct pass *w, size_t i, bool final, struct verdict *v)
     return code;
 }
 
-static int visit(struct pass *w, size_t i, bool final)
+static int choose_shard(struct pass *w, size_t i, bool final)
 {
     struct chooser *k = w->k;
     const struct tsm_series_digest *m = tsm_shard_index_at(k->index, i);
     bool alone = !k->slots[i].overlaps;
     struct verdict v = {0};
-    if (alone && m && tsm_digest_set_has_series(&w->settled, m))
+    if (alone && m && tsm_digest_set_has_series(&w->satisfied, m))
         return TSM_OK;
     int code = make_unit(k, i);
     if (!code && k->slots[i].made && !(alone && fields_have_enough(w, &k->units[i])))
         code = examine(w, i, final, &v);
-    if (m && !v.unsettled && !final)
-        tsm_digest_set_add_series(&w->settled, m);
+    if (m && !v.needs_more && !final)
+        tsm_digest_set_add_series(&w->satisfied, m);
     return code;
 }
 
@@ -211,9 +211,9 @@ static int run_pass(struct chooser *k, bool last, bool counts)
     for (size_t step = 0; step < steps && !code; step++) {
         size_t i = last ? n - 1 - step : step;
         if (may_have(k, i))
-            code = visit(&w, i, step + 1 == steps);
+            code = choose_shard(&w, i, step + 1 == steps);
     }
-    tsm_digest_set_release(&w.settled);
+    tsm_digest_set_release(&w.satisfied);
     tsm_name_set_release(&w.groups);
     tsm_free(w.rows);
     tsm_buf_release(&w.key);

@@ -1,4 +1,4 @@
-/* query/plan/shard_index.c: sorts shards into kinds, and looks at each kind once. */
+/* query/plan/shard_index.c: groups shards with equal keys into kinds, and reads each kind once. */
 #include "query/plan/shard_index.h"
 
 #include "base/alloc.h"
@@ -7,14 +7,14 @@
 
 enum {
     LEAST_SHARDS = 3, /* with fewer there is little to skip */
-    /* Without a daemon, outlines cost about as much as asking for so many measurements. */
+    /* Without a daemon, digests cost about as much as asking for so many measurements. */
     MANY_MEASUREMENTS = 16,
-    ROOM = 16 << 20, /* bytes that the query must have to spare for its own outlines */
+    ROOM = 16 << 20, /* bytes that the query must have to spare for its own digests */
 };
 
 struct tsm_shard_kind {
     size_t shard;                             /* the last one; it descends from kind to kind */
-    const struct tsm_series_digests *outline; /* NULL: the kind is one shard, which must be asked */
+    const struct tsm_series_digests *digests; /* NULL: the kind is one shard, which must be asked */
     struct tsm_series_digests *own;           /* the same, if no daemon keeps it */
     const struct tsm_series_digest *current;
     size_t hint;
@@ -26,8 +26,8 @@ static bool has_room(void)
     return tsm_account_fits(ROOM, &(struct tsm_err){0}) == TSM_OK;
 }
 
-static struct tsm_shard_kind outline_shard(const struct tsm_shard_index *x, size_t i,
-                                           uint64_t *budget)
+static struct tsm_shard_kind classify_shard(const struct tsm_shard_index *x, size_t i,
+                                            uint64_t *budget)
 {
     struct tsm_shard_kind k = {.shard = i};
     const struct tsm_shard *s = x->shards[i];
@@ -35,9 +35,9 @@ static struct tsm_shard_kind outline_shard(const struct tsm_shard_index *x, size
     if (x->n < LEAST_SHARDS || s->share.db != x->shards[0]->share.db)
         return k;
     if (s->table)
-        k.outline = tsm_series_digests_kept(s, budget);
+        k.digests = tsm_series_digests_kept(s, budget);
     else if (x->covered >= MANY_MEASUREMENTS && has_room())
-        k.outline = k.own = tsm_series_digests_new(s, budget);
+        k.digests = k.own = tsm_series_digests_new(s, budget);
     return k;
 }
 
@@ -47,8 +47,8 @@ static void find_kinds(struct tsm_shard_index *x, uint64_t budget)
     size_t *kind_of_digest = tsm_calloc(x->n + 1, sizeof *kind_of_digest);
     x->nkinds = 0;
     for (size_t i = x->n; i-- > 0;) {
-        struct tsm_shard_kind k = outline_shard(x, i, &budget);
-        size_t n = seen.n, digest = k.outline ? tsm_digest_set_add(&seen, k.outline->digest) : n;
+        struct tsm_shard_kind k = classify_shard(x, i, &budget);
+        size_t n = seen.n, digest = k.digests ? tsm_digest_set_add(&seen, k.digests->digest) : n;
         if (digest == n) {
             kind_of_digest[digest] = x->nkinds;
             x->kinds[x->nkinds++] = k;
@@ -88,7 +88,7 @@ void tsm_shard_index_release(struct tsm_shard_index *x)
 void tsm_shard_index_turn(struct tsm_shard_index *x, struct tsm_str name)
 {
     for (struct tsm_shard_kind *k = x->kinds; k < x->kinds + x->nkinds; k++)
-        k->current = k->outline ? tsm_series_digests_find(k->outline, name, &k->hint) : NULL;
+        k->current = k->digests ? tsm_series_digests_find(k->digests, name, &k->hint) : NULL;
 }
 
 const struct tsm_series_digest *tsm_shard_index_at(const struct tsm_shard_index *x, size_t i)
@@ -105,8 +105,8 @@ void tsm_shard_index_cover(struct tsm_shard_index *x, struct tsm_str name)
     x->ncover = 0;
     for (struct tsm_shard_kind *k = x->kinds; k < x->kinds + x->nkinds; k++) {
         const struct tsm_series_digest *m =
-            k->outline && !k->repeats ? tsm_series_digests_find(k->outline, name, &k->hint) : NULL;
-        if (k->outline && (!m || tsm_digest_set_has_series(&seen, m)))
+            k->digests && !k->repeats ? tsm_series_digests_find(k->digests, name, &k->hint) : NULL;
+        if (k->digests && (!m || tsm_digest_set_has_series(&seen, m)))
             continue;
         if (m)
             tsm_digest_set_add_series(&seen, m);
@@ -118,7 +118,7 @@ void tsm_shard_index_cover(struct tsm_shard_index *x, struct tsm_str name)
 
 /* ---- all names ------------------------------------------------------------------------------- */
 
-/* Adds a measurement of some outline, unless the share hides all its series. */
+/* Adds a measurement from the series digests, unless the share hides all its series. */
 static int add_if_seen(struct tsm_shard_index *x, struct tsm_str name, struct tsm_name_set *names,
                        struct tsm_err *err)
 {
@@ -135,8 +135,8 @@ static int add_if_seen(struct tsm_shard_index *x, struct tsm_str name, struct ts
     return rc;
 }
 
-/* Adds the names of an outline, and returns whether it has only series that were seen. This reads
- * its memory in order, which is much faster than a visit for each measurement. */
+/* Adds the measurement names of o, and returns true if all its series were seen before. This reads
+ * memory in order, which is much faster than a lookup for each measurement. */
 static bool add_names(const struct tsm_series_digests *o, struct tsm_digest_set *seen,
                       struct tsm_name_set *names)
 {
@@ -161,8 +161,8 @@ int tsm_shard_index_names(struct tsm_shard_index *x, struct tsm_query_control *c
     struct tsm_digest_set seen = {0};
     int rc = TSM_OK;
     for (size_t i = 0; i < x->nkinds && rc == TSM_OK; i++) {
-        if (x->kinds[i].outline)
-            x->kinds[i].repeats = add_names(x->kinds[i].outline, &seen, &held);
+        if (x->kinds[i].digests)
+            x->kinds[i].repeats = add_names(x->kinds[i].digests, &seen, &held);
         else
             rc = tsm_measurement_names(x->shards[x->kinds[i].shard], a, names, err);
         if (rc == TSM_OK)

@@ -1,7 +1,7 @@
 /*
- * query/plan/shard_index.h: which of a statement's shards have which measurements and series. It
- * joins their outlines (store/read/series_digests.h). A shard without one may have anything, so it is
- * always asked. For one thread.
+ * query/plan/shard_index.h: finds which of a statement's shards have which measurements and series,
+ * from their series digests (store/read/series_digests.h). A shard without digests may contain
+ * anything, so it is never skipped. Not thread-safe.
  */
 #ifndef TSM_QUERY_SHARD_INDEX_H
 #define TSM_QUERY_SHARD_INDEX_H
@@ -13,27 +13,27 @@
 struct tsm_shard_index {
     struct tsm_shard **shards;
     size_t n;
-    struct tsm_shard **cover; /* see tsm_shard_index_cover() */
+    struct tsm_shard **cover; /* the result of tsm_shard_index_cover() */
     size_t ncover;
 
-    struct tsm_shard_kind *kinds; /* shards with the same keys are of one kind */
+    struct tsm_shard_kind *kinds; /* one entry for each set of shards that have identical keys */
     size_t nkinds;
-    size_t *kind_of; /* per shard */
-    size_t covered;  /* measurements so far */
+    size_t *kind_of; /* each shard's index in kinds */
+    size_t covered;  /* the number of calls of tsm_shard_index_cover() so far */
 };
 
-/* Copies the array. The shards must outlive x. budget: the keys it may read for new outlines. */
+/* Copies the array; the shards must outlive x. `budget` limits the keys read for new digests. */
 void tsm_shard_index_init(struct tsm_shard_index *x, struct tsm_shard *const *shards, size_t n,
                           uint64_t budget);
-void tsm_shard_index_release(struct tsm_shard_index *x); /* it may be zeroed, and is left so */
+void tsm_shard_index_release(struct tsm_shard_index *x); /* accepts and leaves a zeroed x */
 
-/* As tsm_measurement_names(), for all shards. */
+/* Adds the measurement names of all shards to `names`, as tsm_measurement_names() does for one. */
 int tsm_shard_index_names(struct tsm_shard_index *x, struct tsm_query_control *control,
                           struct tsm_arena *a, struct tsm_name_set *names, struct tsm_err *err);
 
-/* Turns to a measurement. Ascending names are fastest. */
+/* Selects the measurement for tsm_shard_index_at(). Calls in ascending name order are fastest. */
 void tsm_shard_index_turn(struct tsm_shard_index *x, struct tsm_str name);
-/* What shard i has of it. NULL: nothing, or the shard has no outline. */
+/* Returns shard i's digest of the selected measurement, or NULL if the shard has none. */
 const struct tsm_series_digest *tsm_shard_index_at(const struct tsm_shard_index *x, size_t i);
 
 /* Sets x->cover to shards that together have all series, fields and types of a measurement. They

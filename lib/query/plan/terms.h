@@ -1,4 +1,4 @@
-/* query/plan/terms.h: the terms of a condition, which are the parts that AND joins. */
+/* query/plan/terms.h: splits a condition into its terms, which are the operands of AND. */
 #ifndef TSM_QUERY_TERMS_H
 #define TSM_QUERY_TERMS_H
 
@@ -9,13 +9,13 @@ struct tsm_terms {
     size_t n, cap;
 };
 
-/* Adds the terms of e. NULL is allowed. */
+/* Splits e at each AND and appends the terms to t. e may be NULL. */
 void tsm_terms_add(struct tsm_terms *t, const struct tsm_expr *e);
-/* Joins and releases them. NULL: there were none. */
+/* Returns the terms joined by AND, or NULL if there are none, and releases t. */
 struct tsm_expr *tsm_terms_join(struct tsm_terms *t, struct tsm_arena *a);
 void tsm_terms_release(struct tsm_terms *t);
 
-/* Whether e has a node of this kind. NULL is allowed. */
+/* Returns true if e, which may be NULL, contains a node of this kind. */
 bool tsm_expr_has(const struct tsm_expr *e, enum tsm_expr_kind kind);
 
 #endif

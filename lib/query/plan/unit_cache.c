@@ -1,4 +1,4 @@
-/* query/plan/unit_cache.c: finds shared parts of units by all that they depend on. */
+/* query/plan/unit_cache.c: looks up cache entries by shard, measurement, condition and period. */
 #include "query/plan/unit_cache.h"
 
 #include "base/alloc.h"

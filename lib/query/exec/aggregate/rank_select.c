@@ -1,6 +1,6 @@
 /*
- * query/exec/aggregate/rank_select.c: passes over the values of a group, in memory or in its shards. An open shard
- * gives the same values each time, whatever is written meanwhile (store/read/live.h).
+ * query/exec/aggregate/rank_select.c: scans a group's values repeatedly, in memory or in its
+ * shards. An open shard is a snapshot, so each pass sees the same values (store/read/live.h).
  */
 #include "query/exec/aggregate/rank_select.h"
 

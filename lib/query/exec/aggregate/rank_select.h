@@ -1,8 +1,8 @@
 /*
- * query/exec/aggregate/rank_select.h: percentile() and median() of many values, without merging or sorting them
- * (query/expr/rank.h). Private to the executor.
+ * query/exec/aggregate/rank_select.h: computes percentile() and median() of many values without
+ * merging or sorting them (query/expr/rank.h). Private to the executor.
  *
- * The result is a short list from which the function makes its points, as after
+ * The output is a short list of values that has the same percentile or median, as after
  * tsm_agg_keep_deciding(). `to` and `origins` are as for tsm_agg_list_values().
  */
 #ifndef TSM_QUERY_RANK_SELECT_H
@@ -10,15 +10,15 @@
 
 #include "query/exec/shards/shards_fold.h"
 
-/* For the values that the reducer's wave holds. False: nothing was done, because it would not pay,
- * or because the answer shows which of several equal points influxd's sort chooses. */
+/* Selects among the values that k has in memory. Returns false and does nothing if selection would
+ * be no faster, or if the result depends on how influxd's sort orders equal values. */
 bool tsm_agg_rank_select_loaded(const struct tsm_agg_reducer *k, struct tsm_agg_state *to,
                                 struct tsm_agg_origin **origins);
 
-/* Whether the next function takes this call and group of the plan. */
+/* Returns true if tsm_agg_rank_select() supports this call and group of the plan. */
 bool tsm_agg_can_rank_select(const struct tsm_agg *a, size_t call, uint32_t group);
-/* For values that do not fit into memory: reads the shards several times for each interval. Of
- * equal points it chooses the earliest. */
+/* Selects among values that do not fit into memory, by reading the shards several times for each
+ * interval. Among points with equal values, the earliest is chosen. */
 int tsm_agg_rank_select(const struct tsm_agg *a, size_t call, uint32_t group,
                         struct tsm_agg_state *to, struct tsm_agg_origin **origins,
                         struct tsm_err *err);

@@ -1,4 +1,6 @@
-/* query/exec/aggregate/top_k.c: keeps the best or the distinct values of an interval. */
+/*
+ * query/exec/aggregate/top_k.c: keeps an interval's top values in a heap, distinct ones in a set.
+ */
 #include "query/exec/aggregate/top_k.h"
 
 #include <math.h>
@@ -117,14 +119,14 @@ static size_t list_best(const struct tsm_agg_call *c, const struct tsm_agg_state
                         size_t to, size_t *rows)
 {
     struct tsm_agg_best b;
-    bool spoiled = false;
+    bool has_nan = false;
     tsm_agg_best_init(&b, c, false);
     for (size_t i = from; i < to; i++)
         if (tsm_agg_best_add(&b, s->t[i], s->v[i], i))
-            spoiled |= s->type == TSM_FLOAT && isnan(s->v[i].f);
-    size_t n = spoiled ? to - from : b.n;
+            has_nan |= s->type == TSM_FLOAT && isnan(s->v[i].f);
+    size_t n = has_nan ? to - from : b.n;
     for (size_t i = 0; i < n; i++)
-        rows[i] = spoiled ? from + i : b.points[i].number;
+        rows[i] = has_nan ? from + i : b.points[i].number;
     tsm_agg_best_release(&b);
     return n;
 }

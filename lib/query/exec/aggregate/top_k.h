@@ -1,7 +1,6 @@
 /*
- * query/exec/aggregate/top_k.h: top(), bottom() and distinct() need few of an interval's values. The others
- * are dropped while blocks are read, while rows pass, and before they go to another machine.
- * Private to the executor.
+ * query/exec/aggregate/top_k.h: drops the values that cannot affect top(), bottom() or distinct(),
+ * while blocks or rows are read and before values go to another node. Private to the executor.
  */
 #ifndef TSM_QUERY_TOP_K_H
 #define TSM_QUERY_TOP_K_H
@@ -9,31 +8,29 @@
 #include "query/exec/aggregate/top_bottom.h"
 #include "query/expr/value_sort.h"
 
-/* One interval of a call that has `best` set, or is distinct. A zeroed struct is empty. */
+/* The candidates of one interval, for distinct() or a call with `best` set. Zero it before use. */
 struct tsm_agg_top_k {
-    bool open;   /* it has got values */
-    int64_t end; /* for the caller: of their interval */
+    bool open;   /* values were added since the last tsm_agg_top_k_close() */
+    int64_t end; /* the end of the current interval, maintained by the caller */
     struct tsm_agg_best best;
-    struct tsm_value_set seen; /* the last values of the state */
+    struct tsm_value_set seen; /* for distinct(): the values already output in this interval */
 };
 
-/* Takes n values that ascend in time. Those that are needed go to `to`, now or when the sieve is
- * closed. text gets copies of their strings. */
+/* Adds n values in ascending time order. The values that can affect the result are appended to
+ * `to`, now or in tsm_agg_top_k_close(). Their strings are copied into `text`. */
 void tsm_agg_top_k_add(struct tsm_agg_top_k *s, const struct tsm_agg_call *c, bool descending,
                        const int64_t *t, const void *v, size_t n, struct tsm_agg_state *to,
                        struct tsm_arena *text);
-/* Ends the interval. The sieve can take another one. */
+/* Appends the interval's remaining candidates to `to`, and resets s for the next interval. */
 void tsm_agg_top_k_close(struct tsm_agg_top_k *s, const struct tsm_agg_call *c,
                          struct tsm_agg_state *to);
 void tsm_agg_top_k_release(struct tsm_agg_top_k *s);
 
-/*
- * Shortens a list of values for which tsm_agg_sifts(). The function gives the same points for the
- * short list as for the long one, whatever is appended to both. Within an interval the times lose
- * their order. origins, one for each value, may be NULL.
+/* Removes the values from s that cannot affect the call's result, whatever is appended later. The
+ * call must satisfy tsm_agg_sifts(). Within an interval the values lose their time order. origins
+ * is NULL or has one element per value, and is compacted likewise.
  *
- * For top() and bottom(), returns the old position of each value; else NULL. The caller frees it.
- */
+ * Returns the old index of each kept value, in an array to be freed, or NULL for distinct(). */
 size_t *tsm_agg_sift(const struct tsm_agg_reducer *k, struct tsm_agg_state *s,
                      struct tsm_agg_origin *origins);
 

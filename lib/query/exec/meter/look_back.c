@@ -1,7 +1,7 @@
 /*
- * query/exec/meter/look_back.c: reading from the beginning of time is always right. A search makes the
- * usual cases cheap: it asks for last() in growing slices of time before the range, until each
- * group that has points in the range has shown one.
+ * query/exec/meter/look_back.c: finds how early a function must start reading. Reading all history
+ * is always correct, but slow. So in the usual cases a search runs last() over growing time slices
+ * before the range, until each group with points in the range has an earlier point.
  */
 #include "query/exec/meter/look_back.h"
 

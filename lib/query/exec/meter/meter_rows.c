@@ -1,4 +1,7 @@
-/* query/exec/meter/meter_rows.c: from the rows of subqueries to tracks, and from tracks to rows. */
+/*
+ * query/exec/meter/meter_rows.c: accumulates the rows of subqueries per series (meter_track.h), and
+ * turns the sums into result rows.
+ */
 #include "query/exec/meter/meter_rows.h"
 
 #include <math.h>
@@ -91,7 +94,7 @@ struct metering {
     size_t n, cap, cells;
 };
 
-static int settle(struct metering *k, struct series *s, struct tsm_err *err)
+static int flush_point(struct metering *k, struct series *s, struct tsm_err *err)
 {
     if (s->nnext > 1)
         s->next.v.f /= (double)s->nnext;
@@ -111,7 +114,7 @@ static int add_point(struct metering *k, struct series *s, struct tsm_meter_poin
 {
     const struct tsm_run *r = k->out.r;
     if (!s->nnext || (r->c->descending ? p.t < s->next.t : p.t > s->next.t)) {
-        int code = s->nnext ? settle(k, s, err) : TSM_OK;
+        int code = s->nnext ? flush_point(k, s, err) : TSM_OK;
         s->next = p;
         s->nnext = 1;
         return code;
@@ -155,7 +158,7 @@ static int end(struct tsm_operator *o, struct tsm_err *err)
         struct series *s = &k->series[i];
         if (!s->nnext)
             continue;
-        code = settle(k, s, err);
+        code = flush_point(k, s, err);
         code = code ? code : tsm_meter_add_ends(&k->worker, &s->track, s->first, s->last, err);
         code = code ? code : tsm_meter_rows_add(&k->out, &s->track, i, err);
     }

@@ -1,32 +1,36 @@
-/* query/exec/meter/meter_rows.h: the rows of a meter function's hidden subquery (plan/meter.h). */
+/*
+ * query/exec/meter/meter_rows.h: produces the rows of a meter function's subquery (plan/meter.h).
+ */
 #ifndef TSM_QUERY_METER_ROWS_H
 #define TSM_QUERY_METER_ROWS_H
 
 #include "base/time.h"
 #include "query/exec/meter/meter_track.h"
 
-struct tsm_meter_rows { /* set r and next, and zero the rest */
+/* A buffer of result rows. The caller sets r and next, and zeroes the rest. */
+struct tsm_meter_rows {
     struct tsm_run *r;
     struct tsm_operator *next;
     struct tsm_meter_row *rows;
     size_t n, cap;
 };
 
-/* Turns the cells of a track into rows of a series in r->series, and releases the track. */
+/* Buffers one row per cell of the track, and releases the track. `series` indexes r->series. */
 int tsm_meter_rows_add(struct tsm_meter_rows *k, struct tsm_meter_track *track, uint32_t series,
                        struct tsm_err *err);
-/* Gives the rows so far to next, in the order of the answer. */
+/* Passes the buffered rows to k->next in result order, and empties the buffer. */
 int tsm_meter_rows_give(struct tsm_meter_rows *k, struct tsm_err *err);
 void tsm_meter_rows_release(struct tsm_meter_rows *k);
 
-/* Computes them from the rows of subqueries, for the output of r. */
+/* Creates the operator that computes a meter function from the rows of subqueries. */
 tsm_operator_new tsm_meter_operator_new;
-/* Up to when shards are read for a range. A value holds beyond now if any later point follows. */
+/* Returns the time up to which shards must be read for a range that ends at tmax. For
+ * time_weighted_mean(), a value stays in effect beyond now() if any later point follows. */
 static inline int64_t tsm_meter_reach(const struct tsm_meter *m, int64_t tmax)
 {
     return m->fn == TSM_FN_TIME_WEIGHTED_MEAN && tmax > m->now ? TSM_TIME_MAX : tmax;
 }
-/* meter_shards.c: computes them from the series of the plan. */
+/* Computes r's meter function from the series in its shards, and passes the rows to next. */
 int tsm_meter_shards(struct tsm_run *r, struct tsm_operator *next, struct tsm_err *err);
 
 #endif

@@ -1,8 +1,9 @@
 /*
- * query/exec/meter/meter_shards.c: a meter function over the series of shards.
+ * query/exec/meter/meter_shards.c: computes a meter function over the series of shards.
  *
- * A series is read in stretches: its last point before the range, and then each run of shards
- * (plan.h). Any thread computes a stretch. They are joined in order, with the steps between them.
+ * A series is read in parts, called stretches: its last point before the range, and then each run
+ * of shards (plan.h). Stretches are computed in parallel and merged in time order. The merge adds
+ * the step from each stretch's last point to the next one's first.
  */
 #include <stdlib.h>
 
@@ -16,8 +17,8 @@
 #include "base/banned.h"
 
 enum {
-    WAVE = 4096,     /* groups are collected until they have so many pieces */
-    MOST_A_TASK = 16 /* stretches */
+    WAVE = 4096,      /* groups are collected until they have so many pieces */
+    MAX_PER_TASK = 16 /* stretches */
 };
 
 struct piece { /* a series in one shard */
@@ -302,8 +303,8 @@ static int run_wave(struct scan *k, struct tsm_err *err)
                                                                 c->tmin, c->tmax});
     }
     int code = tsm_prefetch_run(&ahead, err);
-    k->per_task = k->nstretches / k->r->jobs / MOST_A_TASK + 1;
-    k->per_task = k->per_task < MOST_A_TASK ? k->per_task : MOST_A_TASK;
+    k->per_task = k->nstretches / k->r->jobs / MAX_PER_TASK + 1;
+    k->per_task = k->per_task < MAX_PER_TASK ? k->per_task : MAX_PER_TASK;
     struct tsm_parallel all = {.jobs = k->r->jobs,
                                .tasks = (k->nstretches + k->per_task - 1) / k->per_task,
                                .ctx = k,

@@ -1,4 +1,4 @@
-/* query/exec/meter/meter_track.c: the arithmetic of the meter functions. */
+/* query/exec/meter/meter_track.c: computes increase(), time_weighted_mean() and integral(). */
 #include "query/exec/meter/meter_track.h"
 
 #include <math.h>

@@ -1,8 +1,8 @@
 /*
  * query/exec/meter/meter_track.h: computes a meter function (plan/meter.h) for one series.
  *
- * A track has a cell for each interval and set of date parts. Its sums are exact, so the points may
- * be given in any pieces, and in any order of those, with the same result.
+ * A track is the series' accumulator, with a cell for each interval and set of date parts. Its sums
+ * are exact, so the result does not depend on how the points are batched, or on batch order.
  */
 #ifndef TSM_QUERY_METER_TRACK_H
 #define TSM_QUERY_METER_TRACK_H
@@ -14,26 +14,26 @@
 
 struct tsm_meter_point {
     int64_t t;
-    union tsm_num v; /* a boolean has become a float */
+    union tsm_num v; /* the value; a boolean is stored as the float 0 or 1 */
 };
 
 struct tsm_meter_cell {
-    int64_t t;        /* some time in it, and in the range */
-    int64_t interval; /* its start */
+    int64_t t;        /* any time that lies both in the cell and in the query's range */
+    int64_t interval; /* the start time of the cell's GROUP BY interval */
     struct tsm_exact sum;
-    uint64_t held; /* nanoseconds */
+    uint64_t held; /* the nanoseconds during which the series had a value */
 };
 
-struct tsm_meter_track { /* zeroed at first */
+struct tsm_meter_track { /* zero it before use */
     struct tsm_meter_cell *cells;
     size_t n, cap;
     struct tsm_finder finder;
     struct tsm_arena wide;
-    int64_t from, to; /* all of [from, to) belongs to `current` */
-    size_t current;   /* SIZE_MAX: these times do not count */
+    int64_t from, to; /* a cached time range [from, to) that lies within cells[current] */
+    size_t current;   /* the cell last used, or SIZE_MAX if the condition excludes [from, to) */
 };
 
-struct tsm_meter_worker { /* one for each thread */
+struct tsm_meter_worker { /* the scratch state of one thread */
     const struct tsm_run *r;
     const struct tsm_expr_program *when;
     struct tsm_program_space *space;
@@ -42,17 +42,17 @@ struct tsm_meter_worker { /* one for each thread */
 
 void tsm_meter_worker_init(struct tsm_meter_worker *w, struct tsm_run *r);
 void tsm_meter_worker_release(struct tsm_meter_worker *w);
-void tsm_meter_track_release(struct tsm_meter_track *k); /* leaves it zeroed */
+void tsm_meter_track_release(struct tsm_meter_track *k); /* leaves k zeroed */
 
-/* Adds what lies between n consecutive points, whose times ascend, as far as it is in the range. */
+/* Adds to k the increase or area between n consecutive, ascending points, within the range. */
 int tsm_meter_add(struct tsm_meter_worker *w, struct tsm_meter_track *k, const int64_t *t,
                   const union tsm_num *v, size_t n, struct tsm_err *err);
-/* The same for two points, in any order. */
+/* Calls tsm_meter_add() for two consecutive points, given in either order. */
 int tsm_meter_add_pair(struct tsm_meter_worker *w, struct tsm_meter_track *k,
                        struct tsm_meter_point p, struct tsm_meter_point q, struct tsm_err *err);
 int tsm_meter_add_track(struct tsm_meter_worker *w, struct tsm_meter_track *k,
                         const struct tsm_meter_track *other, struct tsm_err *err);
-/* Ends a series whose outermost points are p and q, in any order. */
+/* Finishes the track of a series, given its first and last points p and q in either order. */
 int tsm_meter_add_ends(struct tsm_meter_worker *w, struct tsm_meter_track *k,
                        struct tsm_meter_point p, struct tsm_meter_point q, struct tsm_err *err);
 

@@ -1,4 +1,4 @@
-/* query/exec/meter/ranges.c: ranges by the rules of influxd, and by those of strict statements. */
+/* query/exec/meter/ranges.c: derives subquery time ranges, by influxd's or by the strict rules. */
 #include "query/exec/meter/ranges.h"
 
 #include "base/time.h"

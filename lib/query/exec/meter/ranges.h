@@ -1,15 +1,16 @@
-/* query/exec/meter/ranges.h: the time ranges with which nested SELECTs are read. */
+/* query/exec/meter/ranges.h: computes the time range that each nested SELECT reads. */
 #ifndef TSM_QUERY_RANGES_H
 #define TSM_QUERY_RANGES_H
 
 #include "query/exec/meter/look_back.h"
 
-/* Before the sources of r are opened: sets the range of its shards. */
+/* Sets the time range that selects r's shards. Call it before r's sources are opened. */
 void tsm_ranges_of_shards(struct tsm_run *r);
-/* When all SELECTs have their dimensions and conditions: sets the ranges of those below r. */
+/* Sets the time ranges of r's subqueries, once all SELECTs have their GROUP BY and conditions. */
 int tsm_ranges_set(struct tsm_run *r, tsm_select_fn *select, struct tsm_err *err);
 
-/* The most that a call of r looks back. intervals: leaves out what fill(carry) reads. */
+/* Returns the largest number of intervals or points that a call of r needs before the range. If
+ * `intervals` is set, the unbounded look-back of fill(carry) is ignored. */
 uint64_t tsm_most_before(const struct tsm_run *r, bool intervals);
 
 #endif

@@ -1,4 +1,6 @@
-/* query/exec/series/idle_fields.c: a binary heap of fields, by the time of their next value. */
+/*
+ * query/exec/series/idle_fields.c: keeps fields in a binary heap, by the time of their next value.
+ */
 #include "query/exec/series/idle_fields.h"
 
 #include "base/alloc.h"

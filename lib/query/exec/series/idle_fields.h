@@ -1,4 +1,6 @@
-/* query/exec/series/idle_fields.h: fields of a series that rows can ignore until their next value. */
+/*
+ * query/exec/series/idle_fields.h: queues the fields that a reader can skip until their next value.
+ */
 #ifndef TSM_QUERY_IDLE_FIELDS_H
 #define TSM_QUERY_IDLE_FIELDS_H
 
@@ -9,14 +11,14 @@ struct tsm_idle_field {
     struct tsm_series_field *field;
 };
 
-struct tsm_idle_fields { /* zero it at first, and free `heap` */
+struct tsm_idle_fields { /* zero it before use, and free `heap` afterwards */
     struct tsm_idle_field *heap;
     size_t n, cap;
 };
 
-/* After a seek: sets f aside until the time at its cursor, or for good if it has no more values. */
+/* Queues f, after a seek, by the time at its cursor. A field without more values is dropped. */
 void tsm_idle_fields_add(struct tsm_idle_fields *s, struct tsm_series_field *f);
-/* Removes the field that is due first. There must be one. */
+/* Removes and returns the field whose next value is earliest. The queue must not be empty. */
 struct tsm_series_field *tsm_idle_fields_take(struct tsm_idle_fields *s);
 
 static inline bool tsm_idle_fields_due(const struct tsm_idle_fields *s, int64_t t)

@@ -1,6 +1,6 @@
 /*
- * query/exec/series/series_field.h: the values of one field of a series, at the times that rows ask for.
- * Nothing is read before it is asked for, and blocks between these times are mostly skipped.
+ * query/exec/series/series_field.h: reads one field of a series at given timestamps. Blocks are
+ * read on demand, and those between the timestamps are mostly skipped.
  */
 #ifndef TSM_QUERY_SERIES_FIELD_H
 #define TSM_QUERY_SERIES_FIELD_H
@@ -9,55 +9,55 @@
 #include "query/plan/plan.h"
 #include "store/read/key_blocks.h"
 
-enum { TSM_BATCH_ROWS = 4096 }; /* at most */
+enum { TSM_BATCH_ROWS = 4096 }; /* the maximum number of rows in a batch */
 
-struct tsm_series_field { /* reusable; zero it at first */
+struct tsm_series_field { /* a reusable reader; zero it before its first use */
     struct tsm_cursor cursor;
     bool begun;
-    bool reuses, borrows; /* `kept` is of this field; it is the batch of the cursor */
-    bool over;            /* no batch follows that of the cursor */
+    bool reuses, borrows; /* reuses: `kept` caches this field; borrows: the cursor points into it */
+    bool over;            /* the cursor's current batch is the last one */
     const struct tsm_plan *plan;
     const struct tsm_unit *unit;
     size_t series, field;
     enum tsm_type type;
     struct tsm_span range;
 
-    char *room; /* for cells that do not lie side by side in a block */
+    char *room; /* a buffer for output values that are not contiguous in a block */
     size_t caproom;
     struct tsm_arena text;
-    uint64_t decoded;               /* values, since tsm_series_field_reuse() last counted them */
-    struct tsm_decoded_field *kept; /* or NULL */
+    uint64_t decoded; /* the number of values decoded since `kept` was last filled or reset */
+    struct tsm_decoded_field *kept; /* the cache of decoded values, or NULL */
 };
 
-/* Some of the times of a batch, which ascend. */
+/* A selection from the ascending timestamps of a batch. */
 struct tsm_row_times {
     const int64_t *t;
-    const uint16_t *chosen; /* n ascending indexes in t; NULL: the first n */
-    size_t n;               /* at least 1 */
+    const uint16_t *chosen; /* n ascending indexes into t, or NULL for the first n timestamps */
+    size_t n;               /* the number of selected timestamps, at least 1 */
 };
 
-/* The series must have a key for this field of the plan. */
+/* Prepares f to read a field of the plan within `range`. The series must have this field. */
 void tsm_series_field_open(struct tsm_series_field *f, const struct tsm_plan *p,
                            const struct tsm_unit *u, size_t series, size_t field,
                            struct tsm_span range);
 void tsm_series_field_release(struct tsm_series_field *f);
 
-/* After opening a field of a condition, which each function of a SELECT reads again: once it has
- * been decoded several times over, its values are kept. sharers: how many fields do this. */
+/* Lets a newly opened field cache its values once they have been decoded several times, as happens
+ * when each function rereads the condition's fields. `sharers` fields share the memory budget. */
 int tsm_series_field_reuse(struct tsm_series_field *f, size_t sharers, struct tsm_err *err);
 
-/* Moves the cursor on to its first value at or after t. Its pos is its n if there is none. */
+/* Advances to the first value at or after t. If there is none, cursor.pos equals cursor.n. */
 int tsm_series_field_seek(struct tsm_series_field *f, int64_t t, struct tsm_err *err);
-/* The cells at these times, valid until the next call. The cursor's batch stays if it reaches to
- * the last of them, or is the last one. */
+/* Sets *cells to the values at the given times, valid until the next call. The cursor keeps its
+ * current batch if the batch reaches the last of these times, or is the field's final batch. */
 int tsm_series_field_cells(struct tsm_series_field *f, struct tsm_row_times at,
                            struct tsm_cells *cells, struct tsm_err *err);
-/* Of those cells, keeps n. */
+/* Reduces a result of tsm_series_field_cells() to the n rows whose indexes are in `chosen`. */
 void tsm_series_field_choose(struct tsm_series_field *f, const uint16_t *chosen, size_t n,
                              struct tsm_cells *cells);
 
-struct tsm_cells tsm_missing_cells(enum tsm_type type); /* for a whole batch */
-/* How many of n ascending times are before `t`. Fastest if they are few. */
+struct tsm_cells tsm_missing_cells(enum tsm_type type); /* returns TSM_BATCH_ROWS nulls */
+/* Returns how many of n ascending times are before t. The search is fastest for small results. */
 size_t tsm_times_before(const int64_t *times, size_t n, int64_t t);
 
 #endif

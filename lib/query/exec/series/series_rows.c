@@ -1,7 +1,8 @@
 /*
- * query/exec/series/series_rows.c: joins fields by time. Some fields give the times of a batch. Those of
- * the filter are looked up at these times, and all others only at the times that pass. A field of
- * the plan that is not read costs nothing, nor does one of many in the batches between its values.
+ * query/exec/series/series_rows.c: joins the fields of a series by timestamp into rows. Some
+ * fields, the makers, supply a batch's timestamps. The filter's fields are read at these
+ * timestamps, and the other fields only where the filter passes. Unused fields cost nothing. In a
+ * series with many fields, a field is also skipped in the batches between its values.
  */
 #include "query/exec/series/series_rows.h"
 
@@ -332,7 +333,7 @@ static bool wake_maker(struct tsm_row_reader *r, struct times *all, int64_t *end
 }
 
 /* Sets the makers aside that have no value up to `end`. */
-static void rest_makers(struct tsm_row_reader *r, int64_t end)
+static void park_makers(struct tsm_row_reader *r, int64_t end)
 {
     size_t kept = 0;
     for (size_t i = 0; i < r->nmakers; i++) {
@@ -432,7 +433,7 @@ static int next_times(struct tsm_row_reader *r, struct times *next, struct tsm_e
             return code;
         *next = unite_makers(r, &end, most, false);
         if (r->nopen >= MANY_FIELDS)
-            rest_makers(r, end);
+            park_makers(r, end);
         if (end == r->spans.items[r->span].tmax)
             r->span++;
         else
@@ -453,7 +454,7 @@ static int read_cells(struct tsm_row_reader *r, size_t from, size_t to, struct t
 }
 
 /* Sets the fields aside that have no value within the batch, and lists the others. */
-static void rest_fields(struct tsm_row_reader *r)
+static void park_fields(struct tsm_row_reader *r)
 {
     const uint8_t *missing = tsm_missing_cells(TSM_NONE).nulls;
     size_t kept = 0;
@@ -507,7 +508,7 @@ int tsm_row_reader_next(struct tsm_row_reader *r, struct tsm_batch *batch, struc
     code = code ? code : read_cells(r, r->ntested, r->nbusy, at, err);
     if (code)
         return code;
-    rest_fields(r);
+    park_fields(r);
     for (size_t i = 0; at.chosen && i < at.n; i++)
         r->t[0][i] = at.t[at.chosen[i]];
     r->left -= at.n;

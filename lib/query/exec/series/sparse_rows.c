@@ -1,4 +1,4 @@
-/* query/exec/series/sparse_rows.c: turns columns into lists by a counting sort, and back. */
+/* query/exec/series/sparse_rows.c: converts columns to sparse rows by a counting sort, and back. */
 #include "query/exec/series/sparse_rows.h"
 
 #include "base/alloc.h"

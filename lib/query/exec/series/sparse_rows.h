@@ -1,4 +1,6 @@
-/* query/exec/series/sparse_rows.h: rows of many fields, kept as lists of the values that they have. */
+/*
+ * query/exec/series/sparse_rows.h: stores wide, mostly null rows as lists of their non-null values.
+ */
 #ifndef TSM_QUERY_SPARSE_ROWS_H
 #define TSM_QUERY_SPARSE_ROWS_H
 
@@ -8,11 +10,11 @@
 
 struct tsm_sparse_cell {
     size_t field;
-    union tsm_value value; /* its first bytes are those of the value in a column */
+    union tsm_value value; /* starts with the same bytes as the value has in a column array */
 };
 
-struct tsm_sparse_rows {           /* zero it at first */
-    struct tsm_sparse_cell *cells; /* those of row i are [first[i], first[i + 1]) */
+struct tsm_sparse_rows {           /* zero it before use */
+    struct tsm_sparse_cell *cells; /* row i has the cells [first[i], first[i + 1]) */
     size_t *first;
     size_t n, capfirst, capcells;
     struct tsm_arena text;
@@ -21,29 +23,29 @@ struct tsm_sparse_rows {           /* zero it at first */
 struct tsm_sparse_input { /* rows [from, to) of the wanted columns */
     const struct tsm_cells *columns;
     const bool *wanted;
-    const size_t *present; /* the columns that may have values */
+    const size_t *present; /* the indexes of the columns that may have non-null values */
     size_t npresent, from, to;
 };
 
-/* Whether such rows of so many wanted fields are much cheaper as lists. If memory is tight, never
- * for one or two rows: the smallest slice of time must fit as columns do. */
+/* Returns true if the input, with `fields` wanted fields, is much cheaper as sparse rows. If memory
+ * is `tight`, fewer than four rows never are: the smallest time slice must fit as columns do. */
 bool tsm_sparse_rows_pay(struct tsm_sparse_input in, size_t fields, bool tight);
 void tsm_sparse_rows_add(struct tsm_sparse_rows *s, struct tsm_sparse_input in);
-/* False: the row lacks this field of strings. */
+/* Sets *value to a string field of a row. Returns false if the row lacks the field. */
 bool tsm_sparse_rows_string(const struct tsm_sparse_rows *s, size_t row, size_t field,
                             struct tsm_str *value);
 size_t tsm_sparse_rows_bytes(const struct tsm_sparse_rows *s);
 void tsm_sparse_rows_release(struct tsm_sparse_rows *s);
 
-/* The way back. Columns without a value share their cells, and cost nothing from batch to batch. */
-struct tsm_sparse_batch {      /* zero it at first */
-    struct tsm_cells *columns; /* fields of the plan, then tags; TSM_NONE: not selected */
-    size_t *present;           /* those that have values */
+/* A batch of columns rebuilt from sparse rows. All-null columns share one constant array. */
+struct tsm_sparse_batch {      /* zero it before use */
+    struct tsm_cells *columns; /* the plan's fields, then tags; of type TSM_NONE if not selected */
+    size_t *present;           /* the indexes of the columns that have values */
     size_t npresent, cappresent, n;
     struct tsm_arena cells;
 };
 
-/* Begins n rows without values, at most TSM_BATCH_ROWS. */
+/* Resets b to n rows of nulls. n is at most TSM_BATCH_ROWS. */
 void tsm_sparse_batch_begin(struct tsm_sparse_batch *b, const struct tsm_plan *p,
                             const struct tsm_shape *s, size_t n);
 void tsm_sparse_batch_set(struct tsm_sparse_batch *b, size_t column, size_t row, const void *value);

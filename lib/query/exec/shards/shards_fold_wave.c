@@ -1,4 +1,7 @@
-/* query/exec/shards/shards_fold_wave.c: the members of a wave, and the memory that it holds. */
+/*
+ * query/exec/shards/shards_fold_wave.c: sets up and frees a wave, which is a set of series that are
+ * loaded and aggregated together, and sizes its arrays of intervals.
+ */
 #include "query/exec/shards/shards_fold.h"
 
 #include "base/alloc.h"
@@ -278,7 +281,7 @@ bool tsm_agg_is_dense(const struct tsm_agg_wave *w, const struct tsm_agg_call *k
            (k->tight || w->a->r->c->nparts || w->nwindows < 4 || w->nseries >= 4 * w->nmembers);
 }
 
-struct contest { /* between the blocks of a key and a dense array */
+struct pruning { /* compares a key's block summaries with the extremes in a dense array */
     const struct tsm_agg_wave *w;
     const struct tsm_agg_call *c;
     const struct tsm_agg_dense *d;
@@ -287,7 +290,7 @@ struct contest { /* between the blocks of a key and a dense array */
 };
 
 /* An equal value can only change the point's time, or the sign of a zero. */
-static bool may_win(const struct contest *k, union tsm_num v, union tsm_num best)
+static bool may_win(const struct pruning *k, union tsm_num v, union tsm_num best)
 {
     const struct tsm_agg_call *c = k->c;
     if (tsm_num_equal(c->type, v, best))
@@ -296,10 +299,10 @@ static bool may_win(const struct contest *k, union tsm_num v, union tsm_num best
     return tsm_num_less(c->type, v, best) == (c->fn == TSM_FN_MIN);
 }
 
-static void judge_block(void *ctx, struct tsm_span block, const struct tsm_summary *summary)
+static void check_block(void *ctx, struct tsm_span block, const struct tsm_summary *summary)
 {
     enum { MOST_SLOTS = 64 };
-    struct contest *k = ctx;
+    struct pruning *k = ctx;
     k->open = k->open || !summary;
     if (k->open)
         return;
@@ -315,10 +318,10 @@ static void judge_block(void *ctx, struct tsm_span block, const struct tsm_summa
 bool tsm_agg_is_outdone(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, uint32_t key,
                         const struct tsm_agg_call *c, const struct tsm_agg_dense *d)
 {
-    struct contest k = {w, c, d, tsm_agg_span_of(w->a, c, m->group), false};
+    struct pruning k = {w, c, d, tsm_agg_span_of(w->a, c, m->group), false};
     if (!d->p || (c->fn != TSM_FN_MIN && c->fn != TSM_FN_MAX) || k.read.min > k.read.max)
         return false;
-    tsm_key_each_block(m->unit->shard, key, (struct tsm_span){k.read.min, k.read.max}, judge_block,
+    tsm_key_each_block(m->unit->shard, key, (struct tsm_span){k.read.min, k.read.max}, check_block,
                        &k);
     return !k.open && tsm_live_check(m->unit->shard, NULL) == TSM_OK;
 }

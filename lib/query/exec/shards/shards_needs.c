@@ -1,6 +1,7 @@
 /*
- * query/exec/shards/shards_needs.c: first(), last() and LIMIT need few rows at one end of each group.
- * Counts such rows, mostly without reading a block. To count too few is always safe.
+ * query/exec/shards/shards_needs.c: first(), last() and LIMIT need only a few rows at one end of
+ * each group. This file counts a shard's rows, mostly without reading a block, so that further
+ * shards can be skipped. Undercounting is always safe.
  */
 #include "query/exec/shards/shards_needs.h"
 

@@ -1,6 +1,7 @@
 /*
- * query/exec/shards/shards_rows_best.c: reads the most promising blocks first, until no other one can
- * reach the limit. A summary bounds the values of its block, whatever overwrites or deletes them.
+ * query/exec/shards/shards_rows_best.c: reads blocks in the order of their best value, until no
+ * other block can have a row within the LIMIT. A block summary remains a valid bound after
+ * overwrites and deletes.
  */
 #include "query/exec/shards/shards_rows_best.h"
 
@@ -47,7 +48,7 @@ struct tsm_best_rows {
     bool known;
     struct row *rows;
     size_t n, cap, next_cut;
-    struct row bar; /* `needed` rows are at least as good, or it is the worst possible one */
+    struct row cutoff; /* `needed` rows are at least as good, or it is the worst possible one */
     struct stretch *stretches;
     size_t nstretches, capstretches;
 };
@@ -96,9 +97,9 @@ static inline bool promises_more(const void *ctx, const struct stretch *x, const
 
 TSM_HEAP(stretches, struct stretch, const void *, promises_more)
 
-static bool reaches_bar(const struct tsm_best_rows *b, uint64_t rank, int64_t t)
+static bool reaches_cutoff(const struct tsm_best_rows *b, uint64_t rank, int64_t t)
 {
-    return rank < b->bar.rank || (rank == b->bar.rank && t <= b->bar.t);
+    return rank < b->cutoff.rank || (rank == b->cutoff.rank && t <= b->cutoff.t);
 }
 
 static uint64_t series_number(const struct tsm_best_rows *b, const struct tsm_unit *u, uint32_t s)
@@ -108,19 +109,19 @@ static uint64_t series_number(const struct tsm_best_rows *b, const struct tsm_un
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-/* Raises the bar, and drops the rows that miss it. There are at least as many as needed. */
+/* Raises the cutoff, and drops the rows that miss it. There are at least as many as needed. */
 static void cut_rows(struct tsm_best_rows *b)
 {
     tsm_sort(b->rows, b->n, sizeof *b->rows, by_rank);
-    b->bar = b->rows[b->needed - 1];
-    b->bar.t = b->by_time ? b->bar.t : INT64_MAX;
-    while (!reaches_bar(b, b->rows[b->n - 1].rank, b->rows[b->n - 1].t))
+    b->cutoff = b->rows[b->needed - 1];
+    b->cutoff.t = b->by_time ? b->cutoff.t : INT64_MAX;
+    while (!reaches_cutoff(b, b->rows[b->n - 1].rank, b->rows[b->n - 1].t))
         b->n--;
     b->next_cut = 2 * b->n;
     b->known = b->known && b->n <= b->most_rows;
 }
 
-/* Begins at the better end, so that the values of a counter do not each raise the bar. */
+/* Begins at the better end, so that the values of a counter do not each raise the cutoff. */
 static void add_rows(struct tsm_best_rows *b, const struct tsm_batch *batch, uint64_t series)
 {
     const uint64_t *v = batch->columns[b->field].v.u;
@@ -130,7 +131,7 @@ static void add_rows(struct tsm_best_rows *b, const struct tsm_batch *batch, uin
     for (size_t k = 0, n = batch->n; k < n; k++) {
         size_t i = backwards ? n - 1 - k : k;
         uint64_t rank = rank_of(type, descending, v[i]);
-        if (!reaches_bar(b, rank, batch->t[i]) || is_nan(type, v[i]) || !b->known)
+        if (!reaches_cutoff(b, rank, batch->t[i]) || is_nan(type, v[i]) || !b->known)
             continue;
         TSM_GROW(b->rows, b->n + 1, b->cap);
         b->rows[b->n++] = (struct row){rank, batch->t[i], series, v[i] == SIGN, false};
@@ -165,7 +166,7 @@ static int read_stretches(struct tsm_best_rows *b, struct tsm_err *err)
     size_t n = b->nstretches;
     int code = TSM_OK;
     stretches_init(NULL, heap, n);
-    while (n && !code && b->known && reaches_bar(b, heap->best.rank, heap->best.t)) {
+    while (n && !code && b->known && reaches_cutoff(b, heap->best.rank, heap->best.t)) {
         code = read_stretch(b, heap, err);
         heap[0] = heap[--n];
         stretches_down(NULL, heap, 0, n);
@@ -197,7 +198,7 @@ static void list_block(void *ctx, struct tsm_span block, const struct tsm_summar
         uint64_t best = b->descending ? summary->max : summary->min;
         s.best.rank = is_nan(b->type, best) ? 0 : rank_of(b->type, b->descending, best);
     }
-    if (!reaches_bar(b, s.best.rank, s.best.t))
+    if (!reaches_cutoff(b, s.best.rank, s.best.t))
         return;
     TSM_GROW(b->stretches, b->nstretches + 1, b->capstretches);
     b->stretches[b->nstretches++] = s;
@@ -259,7 +260,7 @@ int tsm_best_rows_find(struct tsm_best_rows *b, const struct tsm_plan_group *g, 
     int code = TSM_OK;
     b->n = b->nstretches = 0;
     b->next_cut = b->needed;
-    b->bar = (struct row){.rank = UINT64_MAX, .t = INT64_MAX};
+    b->cutoff = (struct row){.rank = UINT64_MAX, .t = INT64_MAX};
     b->known = b->patience > 0;
     for (size_t i = 0; i < g->nsets; i++) /* each stretch would cost a request */
         b->known = b->known && !p->units[members[i].unit].evicted;

@@ -1,7 +1,8 @@
 /*
- * query/exec/shards/shards_rows_best.h: for ORDER BY a field with LIMIT, finds the rows of a group that
- * may be within the limit. Only that field and those of the condition are read, and only in blocks
- * whose summaries promise enough. The result stage still sorts and cuts. Private to shards_rows.c.
+ * query/exec/shards/shards_rows_best.h: for ORDER BY a field with LIMIT, finds a group's
+ * candidates: the rows that may be within the limit. Reads only the sort field and the condition's
+ * fields, and prunes blocks by their summaries. The result stage still sorts and applies the limit.
+ * Private to shards_rows.c.
  */
 #ifndef TSM_QUERY_SHARDS_ROWS_BEST_H
 #define TSM_QUERY_SHARDS_ROWS_BEST_H
@@ -11,26 +12,27 @@
 
 struct tsm_best_rows;
 
-/* NULL: the SELECT is not of this kind. */
+/* Creates the search, or returns NULL if this optimisation does not apply to the SELECT. */
 struct tsm_best_rows *tsm_best_rows_new(const struct tsm_run *r);
 void tsm_best_rows_free(struct tsm_best_rows *b); /* NULL is allowed */
 
-/* Searches a group. The functions below are about this one. */
+/* Finds the candidate rows of group g. The functions below refer to the group searched last. */
 int tsm_best_rows_find(struct tsm_best_rows *b, const struct tsm_plan_group *g,
                        struct tsm_err *err);
-/* False: all its rows have to be read. */
+/* Returns false if the last search gave up, so that all rows of the group must be read. */
 bool tsm_best_rows_known(const struct tsm_best_rows *b);
 
 struct tsm_best_part {
     size_t rows;
     struct tsm_span times;
-    bool tied; /* the answer depends on the order in which some of them with one time come */
+    bool tied; /* the result depends on the order of candidate rows that share a timestamp */
 };
 
-/* The rows in two units and in those between them. */
+/* Returns the count and time range of the candidate rows in the plan's units x to y, inclusive. */
 struct tsm_best_part tsm_best_rows_in(const struct tsm_best_rows *b, const struct tsm_unit *x,
                                       const struct tsm_unit *y);
-/* Keeps the inputs that have such rows, and gives them their times. Returns how many they are. */
+/* Drops the inputs without candidate rows, and restricts the others to the candidates' timestamps,
+ * which are allocated in `times`. Returns the number of inputs kept. */
 size_t tsm_best_rows_keep(const struct tsm_best_rows *b, struct tsm_raw_input *inputs, size_t n,
                           struct tsm_arena *times);
 

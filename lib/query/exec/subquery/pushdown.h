@@ -1,14 +1,14 @@
 /*
- * query/exec/subquery/pushdown.h: in a strict statement, a condition on a tag that the rows of a subquery do
- * not show goes down into that subquery. influxd takes such a tag for an empty one.
+ * query/exec/subquery/pushdown.h: in a strict statement, pushes a condition on a tag down into a
+ * subquery whose rows do not include that tag. influxd treats such a tag as empty.
  */
 #ifndef TSM_QUERY_PUSHDOWN_H
 #define TSM_QUERY_PUSHDOWN_H
 
 #include "query/exec/run.h"
 
-/* When all SELECTs have their dimensions: sets `filter` of those below r, and adds to their
- * conditions. TSM_EQUERY: a term can take effect neither on the rows nor below them. */
+/* Distributes r's condition between each subquery's own condition and the `filter` on its output,
+ * once all SELECTs have their GROUP BY. Fails with TSM_EQUERY if a term fits neither. */
 int tsm_push_conditions(struct tsm_run *r, struct tsm_err *err);
 
 #endif

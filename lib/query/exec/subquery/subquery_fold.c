@@ -1,6 +1,6 @@
 /*
- * query/exec/subquery/subquery_fold.c: collects the points of one series of the answer, and passes them on
- * when it is complete. So each series is made either of states or of rows, never of both.
+ * query/exec/subquery/subquery_fold.c: buffers the partial aggregates of one result series until it
+ * is complete. So each series is computed from partial aggregates or from rows, never from both.
  */
 #include "query/exec/subquery/subquery_fold.h"
 

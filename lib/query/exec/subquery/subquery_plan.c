@@ -1,4 +1,7 @@
-/* query/exec/subquery/subquery_plan.c: decides whether the order of a subquery's rows can be ignored. */
+/*
+ * query/exec/subquery/subquery_plan.c: flattens a subquery if the order of its rows does not
+ * matter.
+ */
 #include "query/exec/subquery/subquery_plan.h"
 
 #include "base/alloc.h"
@@ -28,7 +31,7 @@ static bool zones_differ(const struct tsm_zone *x, const struct tsm_zone *y)
     return x && y && !tsm_str_eq(tsm_zone_name(x), tsm_zone_name(y));
 }
 
-/* A question has one zone, beside UTC, for all months and date parts. */
+/* A request to another node has one zone, beside UTC, for all months and date parts. */
 static bool have_one_calendar(const struct tsm_run *r, const struct tsm_run *b)
 {
     const struct tsm_zone *months = r->c->months.zone;
@@ -196,7 +199,7 @@ static bool make_shape(struct tsm_run *f, const struct tsm_run *r)
 
 /* ---- the SELECT ------------------------------------------------------------------------------ */
 
-static void narrow(struct tsm_compiled *c, int64_t tmin, int64_t tmax)
+static void intersect_range(struct tsm_compiled *c, int64_t tmin, int64_t tmax)
 {
     c->tmin = tmin > c->tmin ? tmin : c->tmin;
     c->tmax = tmax < c->tmax ? tmax : c->tmax;
@@ -218,8 +221,8 @@ static void compile(struct tsm_run *f, const struct tsm_run *r)
     c->nparts = r->c->nparts;
     c->fill = TSM_FILL_NULL;
     c->carry = false;
-    narrow(c, c->shard_tmin, c->shard_tmax);
-    narrow(c, b->rows_min, b->rows_max);
+    intersect_range(c, c->shard_tmin, c->shard_tmax);
+    intersect_range(c, b->rows_min, b->rows_max);
 }
 
 static void set_dimensions(struct tsm_run *f, const struct tsm_run *r)
