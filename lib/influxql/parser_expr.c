@@ -290,7 +290,7 @@ static int parse_literal(struct tsm_parser *p, struct tsm_lexeme l, struct tsm_e
         return TSM_OK;
     case TSM_TOK_DURATIONVAL:
         return parse_duration(p, l.lit, e);
-    case TSM_TOK_BOUNDPARAM: { /* without a value, or its value is an error: influxql says the same of both */
+    case TSM_TOK_BOUNDPARAM: { /* as in influxql, an invalid value is reported as missing */
         struct tsm_str name = l.lit.n && l.lit.p[0] == '$' ? tsm_str(l.lit.p + 1, l.lit.n - 1)
                                                            : l.lit;
         if (!name.n)
