@@ -1,4 +1,4 @@
-/* backup/nested.c: whether a data directory fits a file system, and its names where it does not. */
+/* backup/nested.c: tests which names a file system accepts, and builds the nested backup layout. */
 #include "backup/nested.h"
 
 #include <inttypes.h>

@@ -1,10 +1,9 @@
 /*
- * backup/nested.h: a backup folder on a file system that cannot hold its data directory as it is,
- * for the name of a database or a policy, or for the link that guards dense files.
+ * backup/nested.h: the nested layout of a backup folder. It is used if the file system refuses the
+ * name of a database or policy, or the symbolic link that guards dense files.
  *
  * The data directory is then DIR/content, with escaped names and without the link. DIR/data and
- * DIR/meta/meta.db are text files, on which every program fails that takes DIR for a data
- * directory.
+ * DIR/meta/meta.db are text files, so that no program can open DIR as a data directory.
  */
 #ifndef TSM_BACKUP_NESTED_H
 #define TSM_BACKUP_NESTED_H
@@ -13,27 +12,29 @@
 
 #define TSM_NESTED "content"
 
-/* Tries in a subfolder of `folder`. TSM_ELIMIT names what does not fit. */
+/* Tests in a subfolder of `folder` whether the file system accepts the names and the symbolic link
+ * that the catalog needs. Returns TSM_ELIMIT, naming the obstacle, if not. */
 int tsm_nested_check_fit(const struct tsm_fs *fs, const char *folder, const struct tsm_meta *meta,
                          struct tsm_err *err);
-/* The same before a restore to DIR, which may be missing. Tries in DIR/WORK, which the restore must
- * accept as its own after a kill. Else nothing is left behind. */
+/* Runs tsm_nested_check_fit() before a restore to DIR, which need not exist. Only a killed process
+ * leaves test files behind, in DIR/WORK, so the restore must tolerate that folder. */
 int tsm_nested_check_restore(const struct tsm_fs *fs, const char *dir, const char *work,
                              const struct tsm_meta *meta, struct tsm_err *err);
-/* Whether DIR has that layout. While a renewal is pending, only the manifest tells. */
+/* Returns true if DIR has the nested layout. During a pending renewal, use the manifest instead. */
 bool tsm_nested_is(const struct tsm_fs *fs, const char *dir);
-/* Whether DIR is the folder `content` of such a backup. */
+/* Returns true if DIR is the folder `content` of a nested backup. */
 bool tsm_nested_is_content(const struct tsm_fs *fs, const char *dir);
-/* f with the names that the backup's data directory has for it. */
+/* Returns a copy of f, with escaped database and policy names if the backup is nested. */
 struct tsm_backup_file tsm_stored_file(struct tsm_arena *a, bool nested, struct tsm_backup_file f);
-/* The data directory of the backup DIR, and the folder and the path of a file in it; tsm_free. */
+/* These functions return the data directory of the backup DIR, and the folder and the path of file
+ * f in that backup. The caller frees the result with tsm_free(). */
 char *tsm_stored_dir(const char *dir, bool nested);
 char *tsm_stored_folder(const char *dir, bool nested, const struct tsm_backup_file *f);
 char *tsm_stored_path(const char *dir, bool nested, const struct tsm_backup_file *f);
-/* Fills the empty `stored` with the files of m in their order, as DIR/content names them. */
+/* Copies m into the empty manifest `stored`, in order, with the escaped names of DIR/content. */
 int tsm_nested_rename(const struct tsm_manifest *m, struct tsm_manifest *stored,
                       struct tsm_err *err);
-/* Gives DIR the layout, and removes the data directory that it was. May be done again. */
+/* Gives DIR the nested layout, and removes its former data directory. The call is idempotent. */
 int tsm_nested_make(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 
 #endif

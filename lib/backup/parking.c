@@ -1,4 +1,4 @@
-/* backup/parking.c: hard links in place of descriptors. */
+/* backup/parking.c: keeps pinned files by hard links, so that their descriptors can be closed. */
 #include "backup/parking.h"
 
 #include <errno.h>
@@ -96,7 +96,7 @@ bool tsm_link_open_file(const struct tsm_fs *fs, int fd, const char *from, const
 
 /* Neither its time nor its number tells a file from its successor on every file system. Its first
  * blocks and its index do; whoever reads all of it also compares the digest. 0: unreadable. */
-static uint64_t mark_of(const struct tsm_fs *fs, int fd, uint64_t size)
+static uint64_t fingerprint(const struct tsm_fs *fs, int fd, uint64_t size)
 {
     char ends[2 * END];
     size_t n = size < END ? (size_t)size : END;
@@ -119,7 +119,7 @@ void tsm_parking_add(const struct tsm_fs *fs, struct tsm_parking *p, struct tsm_
     }
     if (!file->linked) {
         file->path = path;
-        file->mark = hot && !is_beyond(*fd, 3) ? 0 : mark_of(fs, *fd, file->size);
+        file->mark = hot && !is_beyond(*fd, 3) ? 0 : fingerprint(fs, *fd, file->size);
     }
     if (file->linked || file->mark) {
         fs->close(fs->ctx, *fd);
@@ -135,7 +135,7 @@ int tsm_parked_open(const struct tsm_fs *fs, const struct tsm_parked *file, int 
     int opened = fs->open(fs->ctx, file->path, O_RDONLY | O_NONBLOCK, 0);
     if (opened < 0 && opened != -ENOENT)
         return tsm_err_sys(err, -opened, "%s", file->path);
-    if (opened >= 0 && (file->linked || mark_of(fs, opened, file->size) == file->mark)) {
+    if (opened >= 0 && (file->linked || fingerprint(fs, opened, file->size) == file->mark)) {
         *fd = opened;
         return TSM_OK;
     }

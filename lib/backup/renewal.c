@@ -101,7 +101,7 @@ static int measure(const struct tsm_fs *fs, struct tsm_backup_file *f, struct ts
     return rc;
 }
 
-/* Opens and checks f, which describes a file of the earlier backup: a hard link shares the damage of
+/* Opens and checks f, which describes a file of the earlier backup. A link shares the damage of
  * the source. Its digest becomes that of the bytes, or 0 if they are of no use. */
 static int open_own(const struct plan *p, struct tsm_backup_file *f, struct tsm_err *err)
 {

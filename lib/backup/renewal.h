@@ -14,30 +14,31 @@
 #include "backup/manifest.h"
 
 struct tsm_renewal {
-    const struct tsm_manifest *before; /* NULL: there is no earlier backup */
-    const char *folder;                /* that has its files; NULL: they are in a pool */
-    bool references;                   /* tails stay tails */
-    /* Whether the backup still has this file of `before`. */
+    const struct tsm_manifest *before; /* the earlier backup's manifest, or NULL */
+    const char *folder;                /* the earlier backup's folder; NULL for a pool */
+    bool references;                   /* true to back up only the tails of evicted files */
+    /* Returns true if the earlier backup still has f, a file that `before` lists. */
     bool (*has)(void *ctx, const struct tsm_backup_file *f);
-    void (*say)(void *ctx, const char *message); /* once for each damaged file */
+    void (*say)(void *ctx, const char *message); /* logs one message for each damaged file */
     void *ctx;
 };
 
-/* Makes the next manifest out of the sorted, pinned files, and counts m->damaged. A data file that
- * the backup has with the digest of the inventory need not be read. */
+/* Turns m, the sorted list of pinned files, into the next manifest, and counts m->damaged. A data
+ * file need not be read if the earlier backup has it with the inventory's digest. */
 int tsm_renewal_plan(const struct tsm_renewal *r, struct tsm_manifest *m, struct tsm_err *err);
-/* The result of a backup that has been written: TSM_ECORRUPT if files were damaged, but TSM_EBUSY
- * if only whole folders were missing. */
+/* Returns the status of a finished backup: TSM_ECORRUPT if source files were damaged, TSM_EBUSY if
+ * only whole folders were missing, and otherwise TSM_OK. */
 int tsm_renewal_result(const struct tsm_manifest *m, struct tsm_err *err);
-/* TSM_EEXISTS if the folders of the source were replaced since `before` (may be NULL), or its
- * catalog or an inventory was lost or set back, and m lacks files of that. */
+/* Returns TSM_EEXISTS if m lacks files of the earlier backup `before` (may be NULL), and since that
+ * backup the source's folders were replaced, or its catalog or an inventory was lost or rolled
+ * back. */
 int tsm_renewal_check_replaced(const struct tsm_manifest *m, const struct tsm_manifest *before,
                                const char *name, struct tsm_err *err);
-/* Describes what `before` (may be NULL) loses when m replaces it, in the arena of m. Returns NULL if
- * it loses nothing. *notable: a compaction alone is unlikely to be the cause. */
+/* Returns a text, in m's arena, on what the backup `before` (may be NULL) loses when m replaces it,
+ * or NULL if nothing is lost. Sets *notable if compaction alone is an unlikely cause. */
 const char *tsm_renewal_loss(struct tsm_manifest *m, const struct tsm_manifest *before,
                              bool *notable);
-/* TSM_ECORRUPT, with the message for a gap of the backup `name`. */
+/* Returns TSM_ECORRUPT, with a message that the backup `name` has no intact copy of `gap`. */
 int tsm_renewal_gap(const char *name, const struct tsm_backup_file *gap, struct tsm_err *err);
 
 #endif

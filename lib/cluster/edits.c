@@ -1,4 +1,5 @@
-/* cluster/edits.c: proposes the watches and removals of an edit. Its writes are in service.c. */
+/* cluster/edits.c: proposes the watches and deletes of tsm-edit. Its writes go through
+ * service.c. */
 #include <inttypes.h>
 
 #include "base/num.h"

@@ -1,4 +1,4 @@
-/* cluster/flush_bounds.c: the bounds of a flush, by the cost of its keys. */
+/* cluster/flush_bounds.c: derives the thresholds for a flush from the overhead of its keys. */
 #include "cluster/flush_bounds.h"
 
 #include "meta/level.h"

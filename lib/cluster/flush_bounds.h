@@ -10,14 +10,15 @@
 #include "raft/node.h"
 #include "store/memory/memtable.h"
 
-/* Bytes of the log, which bound the time of a start after a kill. They depend on no option: members
- * of a group must agree, or a follower would flush by itself and get other files. */
+/* Returns the raft log bytes allowed between flushes, given the per-key overhead and the feature
+ * version. The limit bounds replay time. No option affects it, because a follower with a lower
+ * limit would flush by itself and get different files. */
 uint64_t tsm_flush_log_bytes(uint64_t overhead, uint64_t level);
 
-/* How many flush intervals these points may wait, unless the user has chosen the interval. */
+/* Returns how many flush intervals the memtable may wait, if the user has not set the interval. */
 unsigned tsm_flush_intervals(struct tsm_memtable_shape shape);
 
-/* The least memory of the members that have reported, but at least `least`. 0: none has. */
+/* Returns the smallest memory size that a member reports, at least `least`; 0 without reports. */
 uint64_t tsm_flush_memory(const struct tsm_raft_group_member *members, size_t n, uint64_t least);
 
 #endif

@@ -1,4 +1,4 @@
-/* cluster/reclaim.c: room on the disk of a member that cannot follow. */
+/* cluster/reclaim.c: frees disk space on a member that is too full to follow the raft log. */
 #include "cluster/reclaim.h"
 
 #include <inttypes.h>

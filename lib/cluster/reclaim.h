@@ -1,32 +1,32 @@
 /*
- * cluster/reclaim.h: a member with a full disk frees the shards that its group has dropped, before
- * it has room for the entries up to that drop.
+ * cluster/reclaim.h: lets a member with a full disk remove the shards that its group has dropped,
+ * before it has the disk space for the log entries up to that drop.
  *
- * Shard ids only rise, so a shard that another member's catalog has had and no longer has is gone
- * for good. Its files are removed here, again and again if older entries refill it. The member
- * answers no query until it has applied as much as the other one. After a restart it waits for its
- * group anyway, so nothing of this is stored. It asks (raft/peers.h):
- *
- *   "catalog GROUP"   8 bytes, big-endian: the last entry that it may reflect; then meta.db
+ * Shard ids only rise, so a shard that has left a peer's catalog is gone for good. Its files are
+ * removed here, repeatedly if older entries refill the shard. The member refuses queries until it
+ * has applied as many entries as that peer. No state is stored, as a restarted member waits for its
+ * group anyway. The request (raft/peers.h) is "catalog GROUP". The response is the highest log
+ * index that the catalog may reflect (8 bytes, big-endian), followed by meta.db.
  */
 #ifndef TSM_CLUSTER_RECLAIM_H
 #define TSM_CLUSTER_RECLAIM_H
 
 #include "cluster/data_node_impl.h"
 
-/* Of the thread that calls tsm_node_reclaim(); begins as zeros. */
+/* The state between calls of tsm_node_reclaim(), initially zeroed. */
 struct tsm_reclaiming {
     size_t turn;     /* the member to ask next */
-    int64_t tell_at; /* monotonic: when to log the next error */
+    int64_t tell_at; /* the earliest monotonic time at which to log another error */
 };
 
-/* To be called now and then. Does nothing while the disk has room. */
+/* Removes shards that the group has dropped, if the disk is full. Call this periodically. */
 void tsm_node_reclaim(struct tsm_data_node *n, struct tsm_reclaiming *r);
-/* False: it is another question, or there is no answer now. */
+/* Handles a peer's "catalog" request. Returns false for other requests, or if nothing was sent. */
 bool tsm_reclaim_answer(struct tsm_data_node *n, struct tsm_str question,
                         struct tsm_raft_answer *answer);
 
-/* As struct tsm_raft_machine wants them. */
+/* These callbacks of struct tsm_raft_machine return the free bytes beyond the disk reserve, and
+ * whether a log entry carries points. */
 uint64_t tsm_node_room(void *node);
 bool tsm_node_is_data(const uint8_t *p, size_t len);
 

@@ -103,7 +103,7 @@ static void get_status(struct tsm_request *r)
     tsm_buf_puts(&r->text, "]}\n");
 }
 
-static void look_now(struct tsm_request *r)
+static void poll_peers(struct tsm_request *r)
 {
     const struct tsm_servers *s = r->ctx;
     if (s->ask_peers)
@@ -114,7 +114,7 @@ static void look_now(struct tsm_request *r)
 
 static void post_look(struct tsm_request *r)
 {
-    tsm_request_hand_over(r, TSM_POOL_LOCAL, look_now);
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, poll_peers);
 }
 
 static void refer_to_nodes(struct tsm_request *r)

@@ -5,7 +5,8 @@
 #include "net/http/route.h"
 #include "proxy/catalog.h"
 
-/* The first member of a service's own struct, and the ctx of service, backend and queues. */
+/* The common state of a proxy. It is the first member of the cluster's or the mirrors' struct, and
+ * the ctx of the service, the backend and the queues. */
 struct tsm_proxy {
     struct tsm_proxy_options opt;
     struct tsm_service service;
@@ -13,10 +14,10 @@ struct tsm_proxy {
     struct tsm_routes routes;
     struct tsm_servers servers;
     struct tsm_catalog *catalog;
-    size_t strangers;          /* spools of servers that are not given any more */
-    atomic_ullong differences; /* times that the servers may have come to differ */
+    size_t strangers;          /* the number of spools whose server is no longer configured */
+    atomic_ullong differences; /* the number of times that the servers may have diverged */
     atomic_bool stop;
-    /* For tsm_proxy_close(): before the lanes are closed, and after that (may be NULL). */
+    /* tsm_proxy_close() calls end_threads, closes the lanes, then calls release (may be NULL). */
     void (*end_threads)(void *proxy), (*release)(void *proxy);
 };
 
@@ -26,8 +27,8 @@ int tsm_proxy_open_catalog(struct tsm_proxy *p, tsm_catalog_fn *ask, struct tsm_
 /* Starts the queues, and reports each spool whose folder the service does not use. */
 int tsm_proxy_start(struct tsm_proxy *p, bool (*uses)(struct tsm_proxy *p, const char *folder),
                     struct tsm_err *err);
-/* The next two are about the given lanes; with n 0, about p->servers. Sets *err if one is away or
- * behind; true: one answers. */
+/* Both functions report on the given lanes, or on p->servers if n is 0. tsm_proxy_health() sets
+ * *err if a target is down or has spooled writes, and returns true if any target is up. */
 bool tsm_proxy_health(const struct tsm_proxy *p, const struct tsm_lane **lanes, size_t n,
                       struct tsm_err *err);
 void tsm_proxy_metrics(const struct tsm_proxy *p, const struct tsm_lane **lanes, size_t n,

@@ -1,4 +1,4 @@
-/* proxy/map_route.c: each response is a part of a meta.db. */
+/* proxy/map_route.c: serves the cluster map and the databases, encoded like meta.db. */
 #include "proxy/map_route.h"
 
 #include "proxy/catalog.h"

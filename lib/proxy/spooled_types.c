@@ -1,4 +1,4 @@
-/* proxy/spooled_types.c: a lane keeps the last sequence for each field and type. */
+/* proxy/spooled_types.c: keeps, per spool, the last sequence number of each field and type. */
 #include "proxy/spooled_types.h"
 
 #include "base/alloc.h"

@@ -1,9 +1,9 @@
 /*
- * proxy/spooled_types.h: the field types of split measurements that wait in each spool.
+ * proxy/spooled_types.h: tracks the field types of split measurements that wait in each spool.
  *
- * The first type of a field wins, and each spool leaves at its own pace. So a write waits while a
- * spool has another type for one of its fields. Times are not compared, as only the groups know
- * their shards. After a start the sorter's first pass notes what is there.
+ * The first type of a field wins, and each spool drains at its own pace. So a write waits while a
+ * spool has another type for one of its fields. Timestamps are not compared, as only the groups
+ * know their shards. After a start, the sorter's first pass records the spooled types.
  */
 #ifndef TSM_PROXY_SPOOLED_TYPES_H
 #define TSM_PROXY_SPOOLED_TYPES_H
@@ -11,22 +11,22 @@
 #include "meta/split_fields.h"
 #include "proxy/group_lanes.h"
 
-/* Fields on their way into spools. A zeroed struct is empty. */
+/* The field types of points that are about to be spooled. A zeroed struct is empty. */
 struct tsm_spooled_types {
     struct tsm_name_set fields;
     struct tsm_arena arena;
 };
 
-/* groups: of each point. */
+/* Adds the field types of the points to t. groups[i] is the target group of point i. */
 void tsm_spooled_types_add(struct tsm_spooled_types *t, struct tsm_group_lanes *l,
                            const struct tsm_split_fields *s, const struct tsm_points *points,
                            const uint64_t *groups);
-/* They are in the spools now. Releases t. */
+/* Records the types of t in the lanes, once the points have been spooled. Releases t. */
 void tsm_spooled_types_note(struct tsm_spooled_types *t, struct tsm_group_lanes *l);
 
-/* Whether a field has two types, or another one than in the map. */
+/* Returns true if a field of s has two types, or a type that differs from the cluster map's. */
 bool tsm_spooled_types_change(const struct tsm_split_fields *s);
-/* Sets for each lane the sequence that has to leave its spool before these fields are written. */
+/* Sets after[lane] to the sequence number up to which that spool must drain before s is written. */
 void tsm_spooled_types_find(struct tsm_group_lanes *l, const struct tsm_split_fields *s,
                             uint64_t after[TSM_PROXY_GROUPS_MOST]);
 

@@ -1,9 +1,9 @@
 /*
- * raft/node_room.c: a member keeps the reserve of its disk.
+ * raft/node_room.c: keeps the raft log from using up a member's disk reserve.
  *
- * A full member pauses before the next entry with data, and does not lead, as long as the others
- * are a majority. Otherwise it goes on in its reserve, or the statement that frees the group could
- * never be committed; the group then takes no new data.
+ * While the other voters form a majority, a full member pauses before the next entry with data, and
+ * does not lead. Otherwise it uses its reserve, so that a statement that frees disk space can still
+ * be committed. The group then accepts no new data.
  */
 #include "base/time.h"
 #include "raft/node_impl.h"

@@ -1,4 +1,4 @@
-/* raft/pace.c: the backoff of a leader. */
+/* raft/pace.c: backs off a leader's retransmissions to a member that makes no progress. */
 #include "raft/pace.h"
 
 #include "base/banned.h"

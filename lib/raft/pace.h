@@ -10,22 +10,22 @@
 
 #include <raft.h>
 
-/* The `capacity` in the responses of a member that has no room for the next entry; else 0. */
+/* A member without disk space for the next entry responds with this `capacity` instead of 0. */
 enum { TSM_RAFT_NO_ROOM = 1 };
 
-/* Of one member in one term; begins as zeros. Times are in milliseconds. */
+/* The retransmission state for one member in one term, initially zeroed. Times are milliseconds. */
 struct tsm_raft_pace {
-    uint64_t sent;  /* the last entry of the last message with entries */
-    uint64_t match; /* what the member had acknowledged at the last repetition */
+    uint64_t sent;  /* the index of the entry that was sent last */
+    uint64_t match; /* the member's acknowledged index at the last retransmission */
     uint64_t repeat_at, wait;
-    bool ready;            /* it has responded since the last repetition, and has room */
-    uint64_t denies_since; /* it rejects entries that it has acknowledged; 0: it does not */
+    bool ready; /* true if the member responded since the last resend, and has disk space */
+    uint64_t denies_since; /* since when the member rejects entries that it acknowledged, or 0 */
 };
 
-/* How many of the entries of this message to send. match: the last one that is acknowledged. */
+/* Returns how many entries of the message to send. `match` is the last acknowledged index. */
 unsigned tsm_pace_allow(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                         const struct raft_append_entries *a);
-/* Notes a response. True: the member has lost entries that it had acknowledged. */
+/* Records a response. Returns true if the member has lost entries that it had acknowledged. */
 bool tsm_pace_hear(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                    const struct raft_append_entries_result *a);
 

@@ -1,8 +1,8 @@
 /*
- * ship/generations.c: the generations of a backup in a pool, which are the lists NAME-STAMP.
+ * ship/generations.c: names and prunes the generations of a backup in a pool.
  *
- * Their manifests have a serial number in the field `grace`, which other backups leave at 0. So a
- * backup that a user has given such a name is never taken for a generation.
+ * A generation is a manifest NAME-STAMP with a serial number in the field `grace`. Other backups
+ * leave that field at 0, so a user's backup with such a name is never taken for a generation.
  */
 #include "base/alloc.h"
 #include "ship/impl.h"

@@ -7,20 +7,22 @@
 #include "net/client/target.h"
 
 struct tsm_suspect {
-    struct tsm_target *member; /* NULL: the daemon of `dir`, if one runs */
-    /* With a member: tsm_target_call() and its name, so that filters need not link libjwt. */
+    struct tsm_target *member; /* the node to notify; NULL for the daemon of `dir`, if one runs */
+    /* If `member` is set, `call` is tsm_target_call(), and `name` is the member's name. The caller
+     * supplies both, so that filter programs need not link libjwt. */
     __typeof__(tsm_target_call) *call;
     const char *name;
     const char *dir;
-    const atomic_bool *stop;                     /* may be NULL */
-    void (*say)(void *ctx, const char *message); /* gets the outcome for each shard */
+    const atomic_bool *stop;                     /* a flag that cancels requests, or NULL */
+    void (*say)(void *ctx, const char *message); /* logs the outcome for each shard */
     void *ctx;
     bool unreachable; /* a request got no response, so no more are sent */
 };
 
-/* Returns whether the shard is intact now. */
+/* Asks the daemon to scrub and repair a shard. Returns true if the shard is intact afterwards. */
 bool tsm_suspect_shard(struct tsm_suspect *s, uint64_t shard);
-/* Reports what tsm_renewal_plan() has found. Returns whether any such shard is intact now. */
+/* Asks the daemon to repair the shards in which tsm_renewal_plan() found damage. Returns true if
+ * any of them is intact afterwards. */
 bool tsm_suspect_manifest(struct tsm_suspect *s, const struct tsm_manifest *m);
 
 #endif

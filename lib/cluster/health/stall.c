@@ -1,4 +1,5 @@
-/* cluster/health/stall.c: asks the shards, the last snapshot, the guard of dense files and the sweep. */
+/* cluster/health/stall.c: finds lasting failures of shards, snapshots, dense files and the
+ * sweep. */
 #include "cluster/health/stall.h"
 
 #include "base/time.h"

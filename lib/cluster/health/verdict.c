@@ -1,4 +1,4 @@
-/* cluster/health/verdict.c: a table of what can be wrong with a member. */
+/* cluster/health/verdict.c: derives a member's health from a table of possible problems. */
 #include "cluster/health/verdict.h"
 
 #include <stdio.h>

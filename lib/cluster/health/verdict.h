@@ -1,34 +1,32 @@
-/*
- * cluster/health/verdict.h: the one judgement of a member. /health, the status, tsm-cluster wait, the
- * metrics and the web page all show it.
- */
+/* cluster/health/verdict.h: assesses a member's health. /health, the status, tsm-cluster wait, the
+ * metrics and the web page all show this one result. */
 #ifndef TSM_CLUSTER_VERDICT_H
 #define TSM_CLUSTER_VERDICT_H
 
 #include "raft/node.h"
 
 enum {
-    TSM_MEMBER_SILENT_MS = 3000, /* a member without a report for longer does not count as there */
-    TSM_MEMBER_LOST_MS = 10000,  /* a member without a leader for longer answers no query */
-    TSM_MEMBER_SKEW_MS = 60000,  /* clocks that differ by more do not agree */
+    TSM_MEMBER_SILENT_MS = 3000, /* A member that sends no report for longer counts as down. */
+    TSM_MEMBER_LOST_MS = 10000,  /* A member without a leader for longer refuses queries. */
+    TSM_MEMBER_SKEW_MS = 60000,  /* the largest tolerated difference between clocks */
 };
 
-/* Each grade includes those before it. */
+/* What a member is healthy enough to do. Each grade includes the abilities of the lower ones. */
 enum tsm_fitness {
     TSM_UNFIT,
-    TSM_FIT_SERVES, /* clients may be sent to it: /health passes */
-    TSM_FIT_READY,  /* the group can rely on it while another member restarts */
-    TSM_FIT_LEADS,  /* it may be asked to take the lead, if it has a vote */
+    TSM_FIT_SERVES, /* The member can serve clients, so /health passes. */
+    TSM_FIT_READY,  /* The group can rely on the member while another one restarts. */
+    TSM_FIT_LEADS,  /* The member may be asked to become the leader, if it is a voter. */
 };
 
 struct tsm_verdict {
     enum tsm_fitness fitness;
-    const char *trouble; /* a few words for the status; NULL: it is healthy */
-    char why[160];       /* for TSM_UNFIT: the cause, as the member would tell its clients */
+    const char *trouble; /* the member's problem in a few words; NULL if healthy */
+    char why[160];       /* the error message for clients if the member is TSM_UNFIT */
 };
 
 bool tsm_member_is_silent(const struct tsm_raft_group_member *m);
-/* members: the result of tsm_raft_group(). A node that is joining may not be among them. */
+/* Assesses the health of m. `members` comes from tsm_raft_group(), and may lack a joining node. */
 struct tsm_verdict tsm_member_verdict(const struct tsm_raft_group_member *m,
                                       const struct tsm_raft_group_member *members, size_t count);
 

@@ -1,4 +1,4 @@
-/* cluster/inventory/files.c: the thread that keeps this node's files as the inventory says. */
+/* cluster/inventory/files.c: runs the thread that checks, repairs and reconciles a node's files. */
 #include "cluster/inventory/files_impl.h"
 
 #include "base/alloc.h"
@@ -9,7 +9,7 @@
 #include "base/banned.h"
 
 enum {
-    LOOK_MS = 500,     /* between two looks at what is not settled */
+    POLL_MS = 500,     /* between two looks at what is not settled */
     CHECK_MS = 50000,  /* between two checks of a folder */
     RETRY_MS = 5000,   /* at most, between two tries to restore a shard */
     ASK_MS = 2000,     /* so long a shard may be in doubt before its list is asked for */
@@ -77,7 +77,7 @@ static void check_if_due(struct tsm_files *f, struct tsm_files_item *item)
     int64_t pause = (item->tried_at - item->damaged_since) / 8;
     pause = !item->cause ? 0 : pause < RETRY_MS * TSM_MSEC ? pause : RETRY_MS * TSM_MSEC;
     bool due = item->due || ((item->cause || item->lost) &&
-                             tsm_monotonic() - item->tried_at > pause + LOOK_MS / 2 * TSM_MSEC);
+                             tsm_monotonic() - item->tried_at > pause + POLL_MS / 2 * TSM_MSEC);
     item->due = false;
     pthread_mutex_unlock(&f->mutex);
     if (due)
@@ -97,7 +97,7 @@ static bool is_time_to_check(struct tsm_files *f)
 
 /* Wants the lists of shards that have been in doubt for a while. Each time costs a flush, so it is
  * done less often when it does not help. */
-static void ask(struct tsm_files *f)
+static void request_lists(struct tsm_files *f)
 {
     struct tsm_buf body = {0};
     size_t len;
@@ -143,7 +143,7 @@ static void hand_over(struct tsm_files *f, const struct tsm_raft_status *st)
 }
 
 /* A leader that cannot restore a shard fails continuous queries, and gives no snapshots. */
-static bool should_give_way(struct tsm_files *f)
+static bool should_step_down(struct tsm_files *f)
 {
     return atomic_load(&f->node->failing_since) ||
            (tsm_monotonic() - f->led_since > STAY_MS * TSM_MSEC &&
@@ -179,7 +179,7 @@ static void work(struct tsm_files *f)
         tsm_files_look(f);
     }
     f->led = st.leads;
-    if (peers && st.leads && should_give_way(f))
+    if (peers && st.leads && should_step_down(f))
         hand_over(f, &st);
     for (uint64_t shard = 0; (item = tsm_files_next(f, &shard));) {
         check_if_due(f, item);
@@ -190,7 +190,7 @@ static void work(struct tsm_files *f)
     if (peers && st.leads && tsm_files_are_current(f))
         lead(f);
     if (peers && st.leader && atomic_load(&n->caught_up))
-        ask(f);
+        request_lists(f);
 }
 
 static void *files_main(void *arg)
@@ -199,13 +199,13 @@ static void *files_main(void *arg)
     pthread_mutex_lock(&f->mutex);
     if (!f->node->grouped &&
         !f->closing) /* the first queries go first, and check their own shards */
-        tsm_cond_wait_for(&f->changed, &f->mutex, LOOK_MS * TSM_MSEC);
+        tsm_cond_wait_for(&f->changed, &f->mutex, POLL_MS * TSM_MSEC);
     pthread_mutex_unlock(&f->mutex);
     while (!tsm_files_is_closing(f)) {
         work(f);
         pthread_mutex_lock(&f->mutex);
         if (!f->closing && !f->woken)
-            tsm_cond_wait_for(&f->changed, &f->mutex, LOOK_MS * TSM_MSEC);
+            tsm_cond_wait_for(&f->changed, &f->mutex, POLL_MS * TSM_MSEC);
         f->woken = false;
         pthread_mutex_unlock(&f->mutex);
     }

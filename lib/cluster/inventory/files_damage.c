@@ -1,4 +1,4 @@
-/* cluster/inventory/files_damage.c: finds the damaged files of this node, and keeps readers from them. */
+/* cluster/inventory/files_damage.c: finds damaged files, and blocks reads of their shards. */
 #include <inttypes.h>
 
 #include "base/alloc.h"
@@ -112,7 +112,7 @@ static void add_contents(struct tsm_files *f, struct tsm_files_item *item, struc
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
-static void say(void *node, const char *message)
+static void log_message(void *node, const char *message)
 {
     tsm_node_say(node, "%s", message);
 }
@@ -149,10 +149,11 @@ static int compare(struct tsm_files *f, struct tsm_files_item *item, struct tsm_
     if (v->damaged) /* only its record can have failed, which the next check tries again */
         rc = TSM_OK;
     if (rc == TSM_OK && tsm_inventory_needs_recovery(v)) {
-        struct tsm_folders folders = {.fs = fs, .dir = f->node->dir, .warn = say, .ctx = f->node};
+        struct tsm_folders folders = {
+            .fs = fs, .dir = f->node->dir, .warn = log_message, .ctx = f->node};
         if (!v->id && !atomic_load(&f->node->reclaimed))
             tsm_folders_recall(&folders, item->shard, false);
-        rc = tsm_inventory_recover(fs, item->folder, TSM_FILES_HOLDER, say, f->node, err);
+        rc = tsm_inventory_recover(fs, item->folder, TSM_FILES_HOLDER, log_message, f->node, err);
         tsm_files_note_result(f, item, rc, err);
         tsm_inventory_release(v);
         rc = tsm_inventory_check(fs, item->folder, v, err);
@@ -385,7 +386,7 @@ int tsm_files_admit_write(struct tsm_files *f, struct tsm_str db, struct tsm_str
     return rc;
 }
 
-/* Once files are unavailable, a backup saves all else. But it goes by the inventory, so it waits for
+/* If files are unavailable, a backup saves all else. But it follows the inventory, so it waits for
  * a lost one. That of a shard that was just dropped looks lost, too, and does not count. */
 bool tsm_files_has_damage(struct tsm_files *f)
 {
@@ -412,10 +413,10 @@ bool tsm_files_withhold(struct tsm_files *f)
     if (!tsm_files_figures(f, &why).damaged)
         return tsm_files_has_damage(f);
     pthread_mutex_lock(&f->mutex);
-    bool tells = !f->withheld_at || now - f->withheld_at > 10 * TSM_MINUTE;
-    f->withheld_at = tells ? now : f->withheld_at;
+    bool logs = !f->withheld_at || now - f->withheld_at > 10 * TSM_MINUTE;
+    f->withheld_at = logs ? now : f->withheld_at;
     pthread_mutex_unlock(&f->mutex);
-    if (tells)
+    if (logs)
         tsm_node_say(f->node,
                      "a member that is too far behind gets no files until it is repaired: %s",
                      why.msg);

@@ -1,4 +1,4 @@
-/* cluster/inventory/files_fetch.c: files are fetched by their digests, from any member that has them. */
+/* cluster/inventory/files_fetch.c: serves and fetches files by digest, and repairs shards. */
 #include <inttypes.h>
 #define XXH_INLINE_ALL
 #include <xxhash.h>

@@ -1,15 +1,16 @@
 /*
- * cluster/inventory/files_impl.h: the inside of cluster/inventory/files.h. Each file calls only those above it.
+ * cluster/inventory/files_impl.h: the internals of files.h. Each file calls only those above it.
  *
- *   files_list.c     what is known of each shard
- *   files_state.c    the group's inventory, in entries and snapshots
- *   files_damage.c   finds damage, and keeps readers from it
- *   files_fetch.c    files from other members, and for them
- *   files_offer.c    this member's files of a shard as of a flush
- *   files_settle.c   takes over the listed files
- *   files_tell.c     the leader chooses the lists
- *   scrub.c          reads all files again
- *   files.c          the thread
+ *   files_list.c       keeps the state of each shard
+ *   files_state.c      keeps the group's inventory in log entries and snapshots
+ *   files_damage.c     finds damage, and blocks reads of damaged shards
+ *   files_pool.c       fetches files from the pool
+ *   files_fetch.c      fetches files from other members, and serves them
+ *   files_offer.c      lists this member's files of a shard as of a flush
+ *   files_reconcile.c  installs the files of the group's list
+ *   files_propose.c    chooses the group's lists, on the leader
+ *   scrub.c            verifies all files
+ *   files.c            runs the background thread
  */
 #ifndef TSM_CLUSTER_FILES_IMPL_H
 #define TSM_CLUSTER_FILES_IMPL_H
@@ -20,77 +21,78 @@
 #include "pool/pool.h"
 #include "store/inventory/inventory.h"
 
-#define TSM_FILES_HOLDER "tsm-raftd" /* of a shard's locks */
-enum { TSM_FILES_CUTS = 1024 /* flushes that are remembered */ };
+#define TSM_FILES_HOLDER "tsm-raftd" /* the holder's name in a shard's lock files */
+enum { TSM_FILES_CUTS = 1024 /* the number of recent flushes that a node remembers */ };
 
-/* Why a list of the group is replaced. */
-#define TSM_REASON_EDIT "edit"     /* by the leader's own edits of the last list */
-#define TSM_REASON_CHOICE "choice" /* by the best result that any member has */
-#define TSM_REASON_LOSS "loss"     /* by files whose gaps an operator has accepted */
+/* The reasons for which the leader replaces the group's file list of a shard. */
+#define TSM_REASON_EDIT "edit"     /* The leader has changed the files of the last list. */
+#define TSM_REASON_CHOICE "choice" /* The leader has chosen the best files of any member. */
+#define TSM_REASON_LOSS "loss"     /* An operator has accepted a loss of points. */
 
-/* A flush by the log: after it, files have all points up to the mark. */
+/* A cut is a `flush` log entry. After that flush, files have all points up to the engine's mark. */
 struct tsm_files_cut {
     uint64_t index, mark;
 };
 
-/* The points of a shard, in whichever files they are. */
+/* The count and digest of a shard's points, independent of how they are divided into files. */
 struct tsm_files_points {
-    uint64_t count, digest; /* digest 0: not known */
+    uint64_t count, digest; /* A digest of 0 means that the points are unknown. */
 };
 
-/* What is known of the files of one shard. It lives as long as `work` or the mutex is held. */
+/* The state of one shard's files. An item stays valid while tsm_files.work or .mutex is held. */
 struct tsm_files_item {
     uint64_t shard;
     char *db, *rp, *folder;
 
-    /* The group's list; under the mutex. */
-    uint64_t edit;         /* index of its entry; 0: none since the inventory has begun */
-    uint64_t hash;         /* tsm_files_hash(); 0: not known */
-    struct tsm_buf agreed; /* as in that entry; empty: it came before the snapshot */
-    uint64_t cut;          /* the flush that it belongs to */
-    bool wanted;           /* some member wants a new one */
+    /* The group's agreed file list for the shard, guarded by tsm_files.mutex: */
+    uint64_t edit;         /* the list's log index; 0 if the group's inventory has no list yet */
+    uint64_t hash;         /* tsm_files_hash() of the list, or 0 if unknown */
+    struct tsm_buf agreed; /* the encoded list; empty if its entry precedes the snapshot */
+    uint64_t cut;          /* the log index of the flush whose result the list describes */
+    bool wanted;           /* true if some member has requested a new file list */
 
-    /* This member's files; under the mutex. */
-    uint64_t own;         /* their hash when they were last offered */
-    uint64_t base;        /* the last `edit` that they have been equal to */
-    uint64_t unsure;      /* entries up to this index may have had another effect here; 0: none */
-    bool settled;         /* nothing is to be done about the group's list */
-    bool doubt;           /* no usable list will come by itself */
-    uint64_t id, version; /* of the own inventory, as far as it is durable; id 0: any will do */
-    bool lost;            /* the own inventory is older than that, so it proves nothing */
-    bool typed;           /* a write was admitted while they were intact */
-    char *cause;          /* the first damage; NULL: there is none */
-    size_t damaged;       /* files */
-    int64_t damaged_since, tried_at; /* monotonic; the last try to restore them */
-    bool due, suspect;               /* a check is wanted; all files are to be read for it */
+    /* The state of this member's local files, guarded by tsm_files.mutex: */
+    uint64_t own;         /* the hash of the local file list when it was last offered */
+    uint64_t base;        /* the log index of the last agreed list that the local files matched */
+    uint64_t unsure;      /* Entries up to this index may have had a different effect here; or 0. */
+    bool settled;         /* true if the local files need no reconciling with the agreed list */
+    bool doubt;           /* true if this member must request a new file list from the leader */
+    uint64_t id, version; /* the local inventory's last fsynced state; id 0 matches any id */
+    bool lost;            /* true if the local inventory was lost or rolled back */
+    bool typed;           /* true once a write was admitted while the field types were readable */
+    char *cause;          /* the description of the first damage, or NULL */
+    size_t damaged;       /* the number of damaged files */
+    int64_t damaged_since, tried_at; /* monotonic times of detection and of the last repair try */
+    bool due, suspect;               /* `due` requests a check, `suspect` a read of all files. */
 
-    /* With `work`. */
+    /* The following members are guarded by tsm_files.work. */
     struct tsm_names corrupt; /* files whose content was found to be damaged */
-    char *finding;            /* about the first of them */
-    int64_t say_at, read_at;  /* monotonic: not before */
-    int64_t pool_at;          /* the same, for asking the pool */
-    int64_t polled_since;     /* monotonic: the leader waits for better offers; 0: it does not */
-    unsigned failures;        /* in a row, to read the own inventory */
-    uint64_t counted;         /* hash of the files that have these points: */
+    char *finding;            /* the error message for the first corrupt file */
+    int64_t say_at, read_at;  /* earliest monotonic times of the next warning and full read */
+    int64_t pool_at;          /* the earliest monotonic time of the next fetch from the pool */
+    int64_t polled_since;     /* monotonic start of the leader's wait for better offers, or 0 */
+    unsigned failures;        /* consecutive failures to read the local inventory */
+    uint64_t counted;         /* the hash of the file list for which `points` was computed */
     struct tsm_files_points points;
 
-    atomic_llong compared_at; /* a file with a later time may have been overwritten; 0: never */
+    /* The time of the last check for overwritten files, or 0. Files modified later are suspect. */
+    atomic_llong compared_at;
 };
 
 struct tsm_files {
     struct tsm_data_node *node;
-    atomic_bool replicated; /* tsm_inventory_is_replicated() */
+    atomic_bool replicated; /* the cached result of tsm_inventory_is_replicated() */
     atomic_ullong healed;
-    pthread_mutex_t work;  /* held while files are looked at or changed */
-    pthread_mutex_t mutex; /* for what follows; taken after the other one */
+    pthread_mutex_t work;  /* the lock held while files are checked or changed */
+    pthread_mutex_t mutex; /* the lock for the members below; taken after `work` */
     pthread_cond_t changed;
     struct tsm_job thread;
     bool closing, woken;
-    bool look;                     /* there may be something to tell */
-    bool urgent;                   /* lists are to be asked for at once */
+    bool look;                     /* true if the leader may have new file lists to propose */
+    bool urgent;                   /* true if new file lists must be requested without delay */
     uint64_t old_shards;           /* shards up to this id are older than the group's inventory */
     uint64_t epoch;                /* rises when `id` and `version` of any item are forgotten */
-    struct tsm_files_item **items; /* by shard, ascending */
+    struct tsm_files_item **items; /* one item for each shard, sorted by shard id */
     size_t n, cap;
     /* Items were added since they were compared with the catalog. A snapshot or a late list may
      * bring back a shard that has gone. */
@@ -98,79 +100,84 @@ struct tsm_files {
     /* The last flushes; the newest is at (ncuts - 1) % TSM_FILES_CUTS. */
     struct tsm_files_cut cuts[TSM_FILES_CUTS];
     size_t ncuts;
-    int64_t withheld_at; /* monotonic: when it was last logged that no copy is given; 0: never */
+    int64_t withheld_at; /* the monotonic time when a refused copy was last logged, or 0 */
     struct {
         struct tsm_job thread;
-        uint64_t begun, ended; /* rounds */
-        struct tsm_buf result; /* of the last round: members of a JSON object */
-    } scrub;                   /* that an administrator has asked for */
+        uint64_t begun, ended; /* the numbers of scrub rounds started and finished */
+        struct tsm_buf result; /* the last round's result, as members of a JSON object */
+    } scrub;                   /* the scrub that an administrator has requested */
 
-    const struct tsm_meta *meta; /* with `work`: of which items has all shards; NULL: of none */
-    /* of the thread: */
-    bool led;                            /* at the last look */
-    int64_t led_since, check_at, ask_at; /* monotonic */
-    unsigned asked;                      /* times in a row */
+    const struct tsm_meta *meta; /* the catalog that `items` mirrors, or NULL; guarded by `work` */
+    /* Only the background thread uses the following members. */
+    bool led; /* true if this node was the leader in the last pass */
+    /* The monotonic times of becoming leader, of the next check and of the next request for
+     * lists. */
+    int64_t led_since, check_at, ask_at;
+    unsigned asked; /* the number of consecutive requests for file lists */
 };
 
 /* ---- files_list.c ---- */
 
-/* The caller holds the mutex: */
+/* The next six functions require the caller to hold f->mutex. */
 struct tsm_files_item *tsm_files_find(const struct tsm_files *f, uint64_t shard);
-/* Makes the item when there is none. */
+/* Returns the shard's item, and creates it if necessary. */
 struct tsm_files_item *tsm_files_take(struct tsm_files *f, struct tsm_str db, struct tsm_str rp,
                                       uint64_t shard);
-void tsm_files_forget_all(struct tsm_files *f); /* and `work` */
+void tsm_files_forget_all(struct tsm_files *f); /* Frees all items. Also requires f->work. */
 void tsm_files_wake(struct tsm_files *f);
-/* Whether the own files are the group's list with this member's later edits, for certain. */
+/* Returns true if the local files are certainly the group's list plus later local changes. */
 bool tsm_files_descend(const struct tsm_files *f, const struct tsm_files_item *item);
-/* The own files are equal to the group's list, or have been. */
+/* Records that the local files match, or once matched, the group's current file list. */
 void tsm_files_note_equal(struct tsm_files_item *item);
 
-/* The caller does not hold it: */
+/* The remaining functions of files_list.c are called without f->mutex. */
 bool tsm_files_is_closing(struct tsm_files *f);
-bool tsm_files_have_begun(const struct tsm_files *f); /* the group has an inventory */
-/* Whether this member has applied all entries that its files may have something of. */
+/* Returns true if the group's feature version includes the replicated inventory. */
+bool tsm_files_have_begun(const struct tsm_files *f);
+/* Returns true if this member has applied every log entry whose effects its files may contain. */
 bool tsm_files_are_current(const struct tsm_files *f);
-/* With `work`. Logs a failure that is tried again, at most once a minute. Returns rc == TSM_OK. */
+/* Logs a failure that will be retried, at most once a minute. Requires f->work. Returns true if rc
+ * is TSM_OK. */
 bool tsm_files_note_result(struct tsm_files *f, struct tsm_files_item *item, int rc,
                            const struct tsm_err *err);
 bool tsm_files_is_live(struct tsm_files *f, uint64_t shard);
-/* With `work`: makes the items those of the catalog. */
+/* Adds and removes items so that they match the catalog's shards. Requires f->work. */
 void tsm_files_follow_meta(struct tsm_files *f);
-/* Index 0 is the newest flush. False: this process has not seen it. */
+/* Finds the flush with this log index (0 for the newest). Returns false if it is not remembered. */
 bool tsm_files_find_cut(struct tsm_files *f, uint64_t index, struct tsm_files_cut *cut);
-/* The next item from *shard on, with `work`, which it releases for a moment if *shard is not 0.
- * NULL, without `work`: that was all. Begin with *shard 0. */
+/* Iterates over the items, starting with *shard = 0. Returns each item with f->work held, and
+ * briefly releases that lock between items. At the end, returns NULL with f->work released. */
 struct tsm_files_item *tsm_files_next(struct tsm_files *f, uint64_t *shard);
-/* Appends a shard with the files of v, and returns it. */
+/* Appends to snapshot s a shard with the files of inventory v, and returns that shard. */
 struct tsm_snapshot_shard *tsm_files_list(const struct tsm_inventory *v, struct tsm_str db,
                                           struct tsm_str rp, uint64_t shard,
                                           struct tsm_snapshot *s);
-/* Of names, sizes and digests; never 0. */
+/* Returns a hash of the names, sizes and digests of the shard's files. The hash is never 0. */
 uint64_t tsm_files_hash(const struct tsm_snapshot_shard *s);
 uint64_t tsm_files_hash_inventory(const struct tsm_inventory *v);
 
 /* ---- files_state.c ---- */
 
-/* As tsm_inventory_load(). Remembers how far the inventory has come, or finds it `lost`. */
+/* Calls tsm_inventory_load() and records the version, or marks the item `lost` after a rollback. */
 int tsm_files_track(struct tsm_files *f, uint64_t shard, const char *folder,
                     struct tsm_inventory *v, struct tsm_err *err);
 
-/* ---- files_damage.c; with `work`, unless it says otherwise ---- */
+/* ---- files_damage.c: callers hold f->work, except for thread-safe functions ---- */
 
-/* As tsm_inventory_check(), with all that is known of contents. Reports new damage, but does not
- * end the old. Returns whether the shard is intact. v->fs is NULL if nothing could be checked. */
+/* Runs tsm_inventory_check() and adds the files known to be corrupt. Records new damage, but never
+ * clears any. Returns true if the shard is intact. v->fs is NULL if the check could not run. */
 bool tsm_files_check(struct tsm_files *f, struct tsm_files_item *item, struct tsm_inventory *v);
-/* The shard is intact, and the engine has read its files again. */
+/* Clears the shard's damage, once its files are intact and the engine has reloaded them. */
 void tsm_files_end_damage(struct tsm_files *f, struct tsm_files_item *item);
-/* Any thread, without the mutex: what is done about this damage, or what an operator can do. */
+/* Returns a text on how the damage is or can be repaired. Thread-safe; do not hold f->mutex. */
 const char *tsm_files_cure(struct tsm_files *f, const char *cause, bool unavailable);
-/* Any thread: tells the other members how many files are damaged. */
+/* Reports the number of damaged files to the other members. Thread-safe. */
 void tsm_files_report(struct tsm_files *f);
-void tsm_files_forget_corrupt(struct tsm_files_item *item, const char *name); /* NULL: all */
-/* Any thread: whether all blocks of the file can be read. */
+/* Removes a file name from item->corrupt, or all names if `name` is NULL. */
+void tsm_files_forget_corrupt(struct tsm_files_item *item, const char *name);
+/* Returns TSM_ECORRUPT if the file exists and has an unreadable block. Thread-safe. */
 int tsm_files_verify_blocks(const struct tsm_fs *fs, const char *path, struct tsm_err *err);
-/* Any thread: for struct tsm_engine_guard. */
+/* Decides for struct tsm_engine_guard whether the shard may be read. Thread-safe. */
 int tsm_files_admit(void *files, uint64_t shard, const char *folder,
                     const struct tsm_inventory_verdict *verdict, struct tsm_err *err);
 
@@ -180,57 +187,58 @@ struct tsm_files_source {
     struct tsm_files *files;
     uint64_t shard;
 };
-/* For struct tsm_exchange, with such a source. */
+/* Fetches a file from a peer, for struct tsm_exchange. `source` is a struct tsm_files_source. */
 int tsm_files_fetch(void *source, const struct tsm_snapshot_file *file, struct tsm_file *to,
                     struct tsm_err *err);
-/* With `work`: checks the shard, and restores what is damaged, as far as that is possible now. */
+/* Checks the shard, and repairs the damaged files that can be fetched now. Requires f->work. */
 void tsm_files_heal(struct tsm_files *f, struct tsm_files_item *item);
 bool tsm_files_answer_content(struct tsm_files *f, struct tsm_str question,
                               struct tsm_raft_answer *answer);
 
 /* ---- files_offer.c ---- */
 
-/* From the worst to the best. These numbers are sent to other members. */
+/* How far a member's files can be trusted, from worst to best. Members exchange these numbers. */
 enum tsm_offer_rank {
-    TSM_OFFER_LATER,    /* nothing can be said for this flush */
-    TSM_OFFER_DAMAGED,  /* a listed file is not intact */
-    TSM_OFFER_LOST,     /* the inventory may lack files */
-    TSM_OFFER_UNLISTED, /* the folder has more files than the inventory */
-    TSM_OFFER_LOSSY,    /* an operator has given up points */
-    TSM_OFFER_UNSURE,   /* intact, but entries were applied while it was not */
+    TSM_OFFER_LATER,    /* The member cannot list its files as of this flush now. */
+    TSM_OFFER_DAMAGED,  /* A file in the member's inventory is damaged. */
+    TSM_OFFER_LOST,     /* The inventory was lost or rolled back, so it may lack files. */
+    TSM_OFFER_UNLISTED, /* The shard's folder has files that the inventory does not list. */
+    TSM_OFFER_LOSSY,    /* An operator has accepted a loss of points. */
+    TSM_OFFER_UNSURE,   /* The files are intact, but entries were applied during damage. */
     TSM_OFFER_SURE,
 };
 
-/* A member's files of a shard as of a flush. */
+/* An offer is a member's file list of a shard as of a flush: a candidate for the group's list. */
 struct tsm_files_offer {
     enum tsm_offer_rank rank;
     uint64_t base, hash;
     struct tsm_files_points points;
-    struct tsm_snapshot list; /* of one shard, unless the rank is TSM_OFFER_LATER; release it */
+    struct tsm_snapshot list; /* the shard's files, unless TSM_OFFER_LATER; caller releases */
 };
 
-/* With `work`. count: also read the points. TSM_ENOTFOUND: the files have newer points. */
+/* Lists the shard's local files as of the flush at `mark`, and with `count` also reads all points.
+ * Requires f->work. Returns TSM_ENOTFOUND if the files already have newer points. */
 int tsm_files_offer(struct tsm_files *f, struct tsm_files_item *item, uint64_t mark, bool count,
                     struct tsm_files_offer *offer, struct tsm_err *err);
-/* The same from another member. False: it does not answer. */
+/* Requests a peer's file list as of the flush `cut`. Returns false without a valid response. */
 bool tsm_files_ask_offer(struct tsm_files *f, const char *address, uint64_t shard, uint64_t cut,
                          bool count, struct tsm_files_offer *offer);
 bool tsm_files_answer_offer(struct tsm_files *f, struct tsm_str question,
                             struct tsm_raft_answer *answer);
-/* Reads all points of the files in a folder. */
+/* Reads all points of the files in a shard folder, and returns their count and digest. */
 struct tsm_files_points tsm_files_count(struct tsm_files *f, const char *folder);
 
-/* ---- files_settle.c; with `work` ---- */
+/* ---- files_reconcile.c: callers hold f->work ---- */
 
-/* Compares with the group's list, if that is due, and takes over what differs. */
+/* Compares the local files with a new list of the group, and installs the files that differ. */
 void tsm_files_reconcile(struct tsm_files *f, struct tsm_files_item *item, bool leads);
-/* Keeps aside the files that the inventory does not list. */
+/* Sets aside the files that the inventory does not list, except those in `but` (may be NULL). */
 int tsm_files_keep_unlisted(struct tsm_files *f, const struct tsm_files_item *item,
                             const struct tsm_snapshot_shard *but, struct tsm_err *err);
 
-/* ---- files_tell.c ---- */
+/* ---- files_propose.c ---- */
 
-/* Proposes the lists of all shards that have changed. False: some are still to come. */
+/* Proposes the file lists of all changed shards. Returns false if some shards need another call. */
 bool tsm_files_propose_lists(struct tsm_files *f, const struct tsm_files_cut *cut);
 bool tsm_files_answer_tails(struct tsm_files *f, struct tsm_str question,
                             struct tsm_raft_answer *answer);
@@ -241,7 +249,8 @@ bool tsm_scrub_answer(struct tsm_files *f, struct tsm_str question, struct tsm_r
 
 /* ---- files_pool.c ---- */
 
-/* Gives the file's object to take(), unchecked. TSM_ENOTFOUND: there is none, or no pool. */
+/* Streams the file's pool object to take(), unverified. Returns TSM_ENOTFOUND if the object is
+ * missing or no pool is known. */
 int tsm_files_read_pool(const struct tsm_data_node *n, const struct tsm_backup_file *file,
                         tsm_pool_take_fn *take, void *ctx, struct tsm_err *err);
 

@@ -1,4 +1,4 @@
-/* cluster/inventory/files_list.c: what a member knows of the files of each shard. */
+/* cluster/inventory/files_list.c: keeps a member's in-memory state of each shard's files. */
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 

@@ -1,4 +1,5 @@
-/* cluster/inventory/files_offer.c: a member's files of a shard as of a flush, and how far they can be trusted. */
+/* cluster/inventory/files_offer.c: builds and exchanges offers. An offer is a member's file list of
+ * a shard as of a flush, ranked by how far the files can be trusted. */
 #include <inttypes.h>
 #include <stdio.h>
 #define XXH_INLINE_ALL
@@ -166,7 +167,7 @@ int tsm_files_offer(struct tsm_files *f, struct tsm_files_item *item, uint64_t m
 
 /* ---- between members ------------------------------------------------------------------------- */
 
-/* True: the caller has `work`. It is not waited for long: its holder may be asking the other way. */
+/* Returns true with `work` held. The wait is short, as the holder may be waiting for the peer. */
 static bool wait_for_cut(struct tsm_files *f, uint64_t index, struct tsm_files_cut *cut)
 {
     for (int waited = 0; waited < WAIT_MS && !tsm_files_is_closing(f); waited += STEP_MS) {

@@ -1,7 +1,7 @@
 /*
- * cluster/inventory/files_pool.c: a file that no member has may have been uploaded to the pool.
+ * cluster/inventory/files_pool.c: fetches a file from the pool when no member has a copy.
  *
- * A daemon has no setting for its pool. It knows the URL from the tails of evicted files.
+ * A daemon has no setting for its pool, so it reads the URL from the tails of evicted files.
  */
 #include "backup/content.h"
 #include "base/alloc.h"

@@ -1,8 +1,8 @@
 /*
- * cluster/inventory/files_propose.c: the leader proposes the next list of each shard that has changed.
+ * cluster/inventory/files_propose.c: the leader proposes a new file list for each changed shard.
  *
- * That is its own result only if it descends from the last list, and is intact. Otherwise it asks
- * the voters for theirs. A list is always the whole set of one member.
+ * The leader proposes its own files only if they are intact and derive from the last list.
+ * Otherwise it chooses among the voters' lists. A list is always the whole set of one member.
  */
 #include <inttypes.h>
 
@@ -119,7 +119,7 @@ static bool may_get_better(const struct poll *p, const struct tsm_files_offer *b
     return false;
 }
 
-/* The first list of a shard that is older than the inventory: the majority wins, by files or else by
+/* The first list of a shard that predates the inventory: the majority wins, by files or else by
  * points. If all differ, the most points win. */
 static struct tsm_files_offer *vote(struct tsm_files *f, struct tsm_files_item *item,
                                     const struct tsm_files_cut *cut, struct poll *p)
@@ -161,7 +161,7 @@ static struct tsm_files_offer *choose(struct tsm_files *f, struct tsm_files_item
     return best;
 }
 
-/* ---- telling --------------------------------------------------------------------------------- */
+/* ---- proposing ------------------------------------------------------------------------------- */
 
 static bool is_due(struct tsm_files *f, const struct tsm_files_item *item,
                    const struct tsm_files_cut *cut)
@@ -181,8 +181,8 @@ static bool is_due(struct tsm_files *f, const struct tsm_files_item *item,
 }
 
 /* Adds the next list of a shard. False: it is to be tried again for this flush. */
-static bool tell_shard(struct tsm_files *f, struct tsm_files_item *item,
-                       const struct tsm_files_cut *cut, struct tsm_buf *body)
+static bool add_next_list(struct tsm_files *f, struct tsm_files_item *item,
+                          const struct tsm_files_cut *cut, struct tsm_buf *body)
 {
     struct tsm_buf list = {0};
     struct poll p = {.n = 1};
@@ -235,7 +235,7 @@ bool tsm_files_propose_lists(struct tsm_files *f, const struct tsm_files_cut *cu
         if (body.len > BODY_BYTES)
             all = false;
         else if (tsm_files_are_current(f) && is_due(f, item, cut))
-            all &= tsm_node_leads(f->node) && tell_shard(f, item, cut, &body);
+            all &= tsm_node_leads(f->node) && add_next_list(f, item, cut, &body);
     all &= propose_lists(f, &body) == TSM_OK;
     tsm_buf_release(&body);
     return all;

@@ -1,4 +1,4 @@
-/* cluster/inventory/files_settle.c: a member takes over the listed files where they differ from its own. */
+/* cluster/inventory/files_settle.c: replaces local files that differ from the group's list. */
 #include <inttypes.h>
 
 #include "base/alloc.h"
@@ -13,7 +13,7 @@
 
 enum { LOCK_MS = 1000 };
 
-struct settling {
+struct reconciliation {
     struct tsm_files_source source; /* first: the exchange's ctx */
     struct tsm_files_item *item;
     uint64_t mark;
@@ -68,7 +68,7 @@ int tsm_files_keep_unlisted(struct tsm_files *f, const struct tsm_files_item *it
     return rc;
 }
 
-static int keep_own(struct settling *s, struct tsm_err *err)
+static int keep_own(struct reconciliation *s, struct tsm_err *err)
 {
     struct tsm_name_list names = {0};
     for (size_t i = 0; i < s->x.own->n; i++)
@@ -102,7 +102,7 @@ static bool has_all(const struct tsm_snapshot_shard *a, const struct tsm_snapsho
 }
 
 /* Files from before the group's inventory may have points that the others have lost. */
-static int compare_points(struct settling *s, struct tsm_err *err)
+static int compare_points(struct reconciliation *s, struct tsm_err *err)
 {
     struct tsm_files *f = s->source.files;
     struct tsm_buf folder = {0};
@@ -116,7 +116,7 @@ static int compare_points(struct settling *s, struct tsm_err *err)
 }
 
 /* A member that has missed a fetch may have tails whose objects are gone. */
-static int check_new_tails(const struct settling *s, struct tsm_err *err)
+static int check_new_tails(const struct reconciliation *s, struct tsm_err *err)
 {
     int rc = TSM_OK;
     for (size_t i = 0; i < s->wanted.shards->n && rc == TSM_OK; i++) {
@@ -133,7 +133,7 @@ static int check_new_tails(const struct settling *s, struct tsm_err *err)
     return rc;
 }
 
-static int weigh(struct settling *s, struct tsm_err *err)
+static int check_replacement(struct reconciliation *s, struct tsm_err *err)
 {
     bool loses = !has_all(s->x.own, s->wanted.shards);
     if (s->wanted.meta.n && !tsm_str_eq(s->wanted.meta, TSM_STR(TSM_REASON_EDIT)) &&
@@ -166,7 +166,7 @@ static bool tries_again(struct tsm_files *f, int rc, unsigned tries, const struc
 /* Once begun it has to be completed: a shard with some of its files would lack points. */
 static int exchange_files(void *ctx, const char *dir, struct tsm_err *err)
 {
-    struct settling *s = ctx;
+    struct reconciliation *s = ctx;
     unsigned tries = 0;
     int rc;
     (void)dir;
@@ -177,7 +177,7 @@ static int exchange_files(void *ctx, const char *dir, struct tsm_err *err)
 }
 
 /* The engine may fail to read the new files. Flushes and deletes wait until it has. */
-static int exchange_in_engine(struct settling *s, struct tsm_engine_fence *fence,
+static int exchange_in_engine(struct reconciliation *s, struct tsm_engine_fence *fence,
                               struct tsm_err *err)
 {
     struct tsm_files *f = s->source.files;
@@ -192,7 +192,7 @@ static int exchange_in_engine(struct settling *s, struct tsm_engine_fence *fence
 }
 
 /* The shard is held. It may have been dropped before. */
-static int exchange_held(struct settling *s, struct tsm_engine_fence *fence, bool *broken,
+static int exchange_held(struct reconciliation *s, struct tsm_engine_fence *fence, bool *broken,
                          struct tsm_err *err)
 {
     struct tsm_files *f = s->source.files;
@@ -216,7 +216,7 @@ static int exchange_held(struct settling *s, struct tsm_engine_fence *fence, boo
     return rc;
 }
 
-static int exchange(struct settling *s, struct tsm_err *err)
+static int exchange(struct reconciliation *s, struct tsm_err *err)
 {
     struct tsm_data_node *n = s->source.files->node;
     struct tsm_engine_fence *fence;
@@ -229,7 +229,7 @@ static int exchange(struct settling *s, struct tsm_err *err)
                                  .ctx = &s->source};
     int rc = tsm_exchange_gather(&s->x, err);
     if (rc == TSM_OK)
-        rc = weigh(s, err);
+        rc = check_replacement(s, err);
     if (rc == TSM_OK)
         rc = tsm_engine_hold(n->engine, s->x.own->db, s->x.own->rp, s->item->shard, s->mark, &fence,
                              err);
@@ -260,7 +260,7 @@ static void note_exchanged(struct tsm_files *f, struct tsm_files_item *item, uin
 }
 
 /* TSM_ENOTFOUND: the list is of no use here. Any other error: later, perhaps. */
-static int settle(struct settling *s, uint64_t index, uint64_t edit, struct tsm_err *err)
+static int reconcile(struct reconciliation *s, uint64_t index, uint64_t edit, struct tsm_err *err)
 {
     struct tsm_files *f = s->source.files;
     struct tsm_files_cut cut;
@@ -281,7 +281,7 @@ static int settle(struct settling *s, uint64_t index, uint64_t edit, struct tsm_
 
 void tsm_files_reconcile(struct tsm_files *f, struct tsm_files_item *item, bool leads)
 {
-    struct settling s = {.source = {f, item->shard}, .item = item};
+    struct reconciliation s = {.source = {f, item->shard}, .item = item};
     struct tsm_buf bytes = {0};
     struct tsm_err err = {0};
     pthread_mutex_lock(&f->mutex);
@@ -298,7 +298,7 @@ void tsm_files_reconcile(struct tsm_files *f, struct tsm_files_item *item, bool 
     }
     int rc = tsm_snapshot_decode(bytes.data, bytes.len, &s.wanted, &err);
     if (rc == TSM_OK)
-        rc = settle(&s, cut, edit, &err);
+        rc = reconcile(&s, cut, edit, &err);
     tsm_files_note_result(f, item, rc, &err);
     pthread_mutex_lock(&f->mutex);
     if (item->cut == cut && item->edit == edit && item->hash == hash) {

@@ -1,8 +1,9 @@
 /*
- * cluster/inventory/files_state.c: the group's inventory, as entries change it and snapshots keep it.
+ * cluster/inventory/files_state.c: applies log entries to the group's inventory, and saves and
+ * restores that inventory in snapshots.
  *
- * A snapshot may have lists that are newer than its index. A replay then refuses the older ones, as
- * they replace what is replaced already, and so reaches the same state.
+ * A snapshot may have file lists that are newer than its index. A replay then ignores the older
+ * lists, whose predecessors are already replaced, and so reaches the same state.
  */
 #include "base/alloc.h"
 #include "base/pack.h"

@@ -1,4 +1,4 @@
-/* cluster/inventory/scrub.c: reads all files again from time to time. */
+/* cluster/inventory/scrub.c: verifies all files of a node, periodically or on request. */
 #include "cluster/inventory/scrub.h"
 
 #include <inttypes.h>
@@ -17,14 +17,14 @@
 #include "base/banned.h"
 
 enum {
-    LOOK_MS = 500,
+    POLL_MS = 500,
     RESTS = 4, /* times as long as it has read */
     NICEST = 19,
 };
 
 /* What others do comes first, at the CPU and at the disk. On Linux both calls are about this thread
  * alone. */
-static void stand_back(void)
+static void lower_priority(void)
 {
     enum { THIS_THREAD = 1, IDLE = 3 << 13 }; /* linux/ioprio.h */
     (void)setpriority(PRIO_PROCESS, 0, NICEST);
@@ -152,8 +152,8 @@ void *tsm_node_scrub_main(void *arg)
     struct tsm_fs_stat st;
     char *raft = tsm_path_raft(n->dir), *note = tsm_path_join(raft, "scrubbed");
     int64_t seen = INT64_MIN, last = 0; /* the last round, by the disk's clock and by ours */
-    stand_back();
-    while (tsm_job_wait(&n->scrub_thread, LOOK_MS * TSM_MSEC)) {
+    lower_priority();
+    while (tsm_job_wait(&n->scrub_thread, POLL_MS * TSM_MSEC)) {
         bool noted = n->fs->stat(n->fs->ctx, note, &st) == 0;
         if (noted && st.mtime != seen)
             last = seen = st.mtime;
@@ -186,7 +186,7 @@ static void *round_main(void *files)
         tsm_err_set(&r.trouble, TSM_EBUSY, "it is shutting down, or its files are being replaced");
     do
         left = tsm_files_figures(f, &damage);
-    while (left.damaged > left.unavailable && tsm_job_wait(&f->scrub.thread, LOOK_MS * TSM_MSEC));
+    while (left.damaged > left.unavailable && tsm_job_wait(&f->scrub.thread, POLL_MS * TSM_MSEC));
     tsm_files_report(f);
     pthread_mutex_lock(&f->mutex);
     struct tsm_buf *out = &f->scrub.result;

@@ -1,4 +1,5 @@
-/* cluster/recovery/external_changes.c: notes facts that the daemon never makes true, and looks for new ones. */
+/* cluster/recovery/external_changes.c: records traces that only other programs leave in a data
+ * directory, and detects new ones at the next start. */
 #include "cluster/recovery/external_changes.h"
 
 #include <inttypes.h>
@@ -14,54 +15,54 @@
 #define FACTS TSM_VISITS_FACTS
 #define POSITION "meta" TSM_META_POSITION
 
-struct look {
+struct scan {
     const struct tsm_fs *fs;
     const char *dir;
-    bool noting;
+    bool recording;
     struct tsm_buf facts;
     struct tsm_arena texts;
 };
 
-static const char *below(struct look *l, const char *name)
+static const char *below(struct scan *l, const char *name)
 {
     return tsm_arena_printf(&l->texts, "%s/%s", l->dir, name);
 }
 
 /* Whether the fact was noted. While noting, it is added. */
-static bool is_known(struct look *l, const char *name, uint64_t number)
+static bool is_known(struct scan *l, const char *name, uint64_t number)
 {
     const char *line = tsm_arena_printf(&l->texts, "\n%s %" PRIu64 "\n", name, number);
-    if (l->noting)
+    if (l->recording)
         tsm_buf_puts(&l->facts, l->facts.len ? line + 1 : line);
-    return l->noting || strstr(tsm_buf_cstr(&l->facts), line);
+    return l->recording || strstr(tsm_buf_cstr(&l->facts), line);
 }
 
-static bool is_original(struct look *l, const char *name)
+static bool is_original(struct scan *l, const char *name)
 {
     return is_known(l, name, tsm_place_birth(below(l, name)));
 }
 
 /* What cannot be read is no evidence, now or when it can be read again. */
-static bool has_segments(struct look *l, const char *folder)
+static bool has_segments(struct scan *l, const char *folder)
 {
     struct tsm_names names = {0};
     int rc = tsm_fs_list(l->fs, folder, &names, NULL);
-    bool has = rc != TSM_OK && rc != TSM_ENOTFOUND && l->noting;
+    bool has = rc != TSM_OK && rc != TSM_ENOTFOUND && l->recording;
     for (size_t i = 0; i < names.n; i++)
         has |= tsm_influx_wal_name(tsm_str_of(names.names[i]), NULL);
     tsm_names_release(&names);
     return has;
 }
 
-static bool has_fields(struct look *l, const char *folder)
+static bool has_fields(struct scan *l, const char *folder)
 {
     struct tsm_fs_stat st;
     bool there;
     const char *path = tsm_arena_printf(&l->texts, "%s/fields.idx", folder);
-    return tsm_fs_look(l->fs, path, &st, &there, NULL) == TSM_OK ? there : l->noting;
+    return tsm_fs_look(l->fs, path, &st, &there, NULL) == TSM_OK ? there : l->recording;
 }
 
-static bool has_new_traces(struct look *l, struct tsm_str db, const struct tsm_rp *rp)
+static bool has_new_traces(struct scan *l, struct tsm_str db, const struct tsm_rp *rp)
 {
     bool has = false;
     for (size_t i = 0; i < rp->ngroups; i++)
@@ -77,14 +78,14 @@ static bool has_new_traces(struct look *l, struct tsm_str db, const struct tsm_r
     return has;
 }
 
-static struct tsm_external_changes look(struct look *l, const struct tsm_meta *m)
+static struct tsm_external_changes scan(struct scan *l, const struct tsm_meta *m)
 {
     bool log = is_original(l, "raft"), meta = is_original(l, "meta/" TSM_HOME_NOTE);
     bool data = is_original(l, "data/" TSM_HOME_NOTE);
     /* For disks that know no times of birth. */
     bool has_position = tsm_fs_exists(l->fs, below(l, POSITION));
     bool lost_position = !is_known(l, POSITION, has_position) && !has_position;
-    bool near = !l->noting || tsm_place_same_mount(l->dir, below(l, "meta"));
+    bool near = !l->recording || tsm_place_same_mount(l->dir, below(l, "meta"));
     struct tsm_external_changes v = {.replaced = (log && !meta && !data) || lost_position,
                                      .one_disk = is_known(l, "one-disk", near)};
     for (size_t i = 0; i < m->ndatabases; i++)
@@ -105,11 +106,11 @@ int tsm_external_changes_forget(const struct tsm_fs *fs, const char *dir, struct
 
 int tsm_external_changes_begin(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
 {
-    struct look l = {.fs = fs, .dir = dir, .noting = true};
+    struct scan l = {.fs = fs, .dir = dir, .recording = true};
     struct tsm_meta m = {0};
     int rc = tsm_meta_load(fs, dir, &m, err);
     if (rc == TSM_OK) {
-        look(&l, &m);
+        scan(&l, &m);
         rc = tsm_fs_write_file(fs, below(&l, FACTS), tsm_buf_view(&l.facts), err);
     }
     tsm_meta_release(&m);
@@ -121,10 +122,10 @@ int tsm_external_changes_begin(const struct tsm_fs *fs, const char *dir, struct 
 struct tsm_external_changes tsm_external_changes_find(const struct tsm_fs *fs, const char *dir,
                                                       const struct tsm_meta *m)
 {
-    struct look l = {.fs = fs, .dir = dir};
+    struct scan l = {.fs = fs, .dir = dir};
     struct tsm_external_changes v = {0};
     if (tsm_fs_read_file(fs, below(&l, FACTS), INT32_MAX, &l.facts, NULL) == TSM_OK && l.facts.len)
-        v = look(&l, m);
+        v = scan(&l, m);
     tsm_buf_release(&l.facts);
     tsm_arena_release(&l.texts);
     return v;

@@ -1,7 +1,6 @@
-/*
- * cluster/recovery/external_changes.h: what others have done to meta, data and wal since the daemon started, where
- * meta.db does not show it. DIR/raft/folders has the facts of that start, one on each line.
- */
+/* cluster/recovery/external_changes.h: detects changes that other programs made to meta, data and
+ * wal since the daemon last started, and that meta.db does not show. DIR/raft/folders records the
+ * state at that start, one fact on each line. */
 #ifndef TSM_CLUSTER_EXTERNAL_CHANGES_H
 #define TSM_CLUSTER_EXTERNAL_CHANGES_H
 
@@ -10,15 +9,16 @@
 #define TSM_VISITS_FACTS "raft/folders"
 
 struct tsm_external_changes {
-    bool replaced; /* meta and data are copies or new, but the log is the original */
-    bool influxd;  /* it has opened or written a shard */
-    bool one_disk; /* meta was on the mount of the log, so it is not gone by an unmount */
+    bool replaced; /* true if meta and data are copies or new, but the raft log is the original */
+    bool influxd;  /* true if influxd has opened or written a shard */
+    bool one_disk; /* true if meta shared the raft log's mount, so no unmount can have hidden it */
 };
 
-/* Call it after the logs of influxd were taken over. A full disk is no error: no facts stay. */
+/* Records the state of the folders. Call this after importing influxd's WAL. On a full disk the
+ * call removes the old record and succeeds. */
 int tsm_external_changes_begin(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 int tsm_external_changes_forget(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
-/* All false without facts. */
+/* Compares the folders with the recorded state. Without a record, all results are false. */
 struct tsm_external_changes tsm_external_changes_find(const struct tsm_fs *fs, const char *dir,
                                                       const struct tsm_meta *m);
 

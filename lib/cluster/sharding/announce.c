@@ -1,7 +1,5 @@
-/*
- * cluster/sharding/announce.c: a change of the catalog is acknowledged only when it holds at every
- * node and proxy that can be reached. Other groups have to confirm a drop (meta/drops.h).
- */
+/* cluster/sharding/announce.c: acknowledges a catalog change only when it is in effect at every
+ * reachable node and proxy. Other groups have to confirm a drop (meta/drops.h). */
 #include "cluster/sharding/sharding.h"
 
 #include "base/account.h"
@@ -14,8 +12,8 @@
 #define PATIENCE (2 * TSM_SEC) /* a proxy does not wait much longer for the change */
 
 /* A request that names the map is answered only when the group has it in its log. */
-static bool tell(const struct tsm_sharding *n, const struct tsm_group_map *map,
-                 const struct tsm_group_entry *g)
+static bool send_map(const struct tsm_sharding *n, const struct tsm_group_map *map,
+                     const struct tsm_group_entry *g)
 {
     struct tsm_target *t;
     struct tsm_err err = {0};
@@ -48,7 +46,7 @@ void tsm_node_confirm_drops(struct tsm_sharding *n, bool all)
             .kind = TSM_MAP_CONFIRM, .group = g->id, .after = g->last_drop};
         /* Without --map, this directory has left its cluster. */
         if ((g->unconfirmed.n || (all && g->id != m->map.keeper)) &&
-            (!n->follower || tell(n, &m->map, g)) && g->unconfirmed.n &&
+            (!n->follower || send_map(n, &m->map, g)) && g->unconfirmed.n &&
             atomic_load(n->level) >= TSM_LEVEL_DROPS)
             (void)tsm_node_propose_edit(n->node, &e, NULL); /* or with the leader's next round */
     }

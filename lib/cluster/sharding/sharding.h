@@ -11,154 +11,164 @@
 #include "net/client/target.h"
 
 struct tsm_sharding {
-    /* All that this folder sees of the node: */
+    /* The parts of the data node that the sharding code may use: */
     struct tsm_data_node *node;
     const struct tsm_fs *fs;
     const char *dir;
     struct tsm_engine *engine;
     struct tsm_raft_node *raft;
     struct tsm_service *service;
-    struct tsm_backend *backend;       /* of the node's own group */
+    struct tsm_backend *backend;       /* the query backend for the node's own group */
     struct tsm_query_control *control; /* ends a query when the node closes */
     const atomic_ullong *level, *index, *statements;
     bool grouped, map_only;
-    struct tsm_client_options client; /* for requests to other nodes */
+    struct tsm_client_options client; /* the options for requests to other nodes */
 
-    /* NULL without --map: */
+    /* The next four pointers are NULL if the node runs without --map. */
     struct tsm_follower *follower;
     struct tsm_node_routing *routing;
     struct tsm_group_watch *watch;
     struct tsm_type_guard *type_guard;
     struct tsm_reservations *reservations;
 
-    atomic_bool has_asked, stranger;        /* tsm_node_check_founder() */
-    atomic_llong next_line, succeeds_since; /* monotonic; of identity.c and successor.c */
+    /* Whether tsm_node_check_founder() has run, and whether it has rejected this node. */
+    atomic_bool has_asked, stranger;
+    /* The monotonic times of identity.c's next log message, and of the start of a succession. */
+    atomic_llong next_line, succeeds_since;
     struct tsm_job strays_thread;
-    atomic_ullong strays; /* measurements that have some, as of late */
+    atomic_ullong strays; /* the number of measurements with strays at the last count */
 };
 
 /* ---- identity.c ---- */
 
-/* accept() of struct tsm_service. */
+/* Checks a request's target group and map version, as accept() of struct tsm_service. */
 int tsm_node_accept(void *node, struct tsm_str addressee, const struct tsm_map_version *by,
                     struct tsm_err *err);
-/* TSM_EBUSY: its group was recovered or restored, and does not have the newest map yet. */
+/* Returns TSM_EBUSY if the node's group was recovered or restored, and lacks the newest map. */
 int tsm_node_check_current(struct tsm_sharding *n, struct tsm_err *err);
-/* Before a node counts as the first group, whose members are `urls`. TSM_ECONFLICT: it is empty,
- * and another one of them has a group. Then it refuses all requests. */
+/* Checks that this node may act as the metadata group, whose members are `urls`. If the node is
+ * empty and another of them has a group, returns TSM_ECONFLICT, and the node refuses all
+ * requests. */
 int tsm_node_check_founder(struct tsm_sharding *n, const char *urls, struct tsm_err *err);
-/* At the first group, for the edit MEMBER of a node with the map `known`. TSM_EQUERY: the node must
- * not become a new group. */
+/* Checks, at the metadata group, the TSM_MAP_MEMBER edit of a node with map version `known`.
+ * Returns TSM_EQUERY if that node must not become a new group. */
 int tsm_node_check_newcomer(struct tsm_sharding *n, const struct tsm_map_edit *e,
                             const struct tsm_map_version *known, struct tsm_err *err);
 
 /* ---- twin.c ---- */
 
-enum { TSM_HTTP_TWIN = 423 }; /* the answer to such a copy; its text is the original's URL */
+/* The HTTP status that rejects a copy of a running node. The text is the original's URL. */
+enum { TSM_HTTP_TWIN = 423 };
 
-/* For an edit TSM_MAP_MEMBER. TSM_ECONFLICT: the node still answers at its old URL, which is the
- * message. TSM_EBUSY: somebody is there, and has not said who. */
+/* Checks that a TSM_MAP_MEMBER edit is not from a copy of a running node. Returns TSM_ECONFLICT,
+ * with the old URL as message, if the node still responds there, or TSM_EBUSY if a server there has
+ * not identified itself. */
 int tsm_node_check_twin(struct tsm_sharding *n, const struct tsm_map_edit *e, struct tsm_err *err);
 
 /* ---- successor.c ---- */
 
-/* Gives the cluster its id, or begins or ends a succession, if that is due. */
+/* When due, gives the cluster its id, or begins or ends a succession: the phase in which a restored
+ * metadata group collects the newest map from the other groups. */
 int tsm_successor_look(struct tsm_sharding *n, struct tsm_err *err);
-/* Before the edit MEMBER of another group, whose node has the map `known`: takes over e->meta if
- * that is newer. TSM_EMOVED: the node has to send it. */
+/* Adopts the catalog e->meta, if newer, before another group's TSM_MAP_MEMBER edit is applied.
+ * `known` is the sender's map version. Returns TSM_EMOVED if the sender must include its
+ * catalog. */
 int tsm_successor_hear(struct tsm_sharding *n, const struct tsm_map_edit *e,
                        const struct tsm_map_version *known, struct tsm_err *err);
-/* For that node: appends its meta.db, with all that its group has acknowledged. */
+/* Appends this node's meta.db, with all acknowledged changes, for a restored metadata group. */
 int tsm_successor_tell(struct tsm_sharding *n, struct tsm_buf *out, struct tsm_err *err);
 
 /* ---- enrolment.c ---- */
 
-/* For a node of the first group, which is ctx. */
+/* Enrols a credential in the cluster. ctx is a node of the metadata group. */
 tsm_enrol_fn tsm_node_enrol;
-/* TSM_EQUERY: no credential has this id. */
+/* Revokes a credential. Returns TSM_EQUERY if no credential has this id. */
 int tsm_node_revoke(struct tsm_sharding *n, struct tsm_str id, struct tsm_err *err);
 
-/* Enrols this node when that is due. first NULL: it is of the first group, and needs no
- * password. */
+/* Enrols this node with the metadata group `first`, when due. A member of that group passes NULL,
+ * and needs no password. */
 void tsm_node_keep_credential(struct tsm_sharding *n, struct tsm_target *first);
-/* Finds out, without a login, whether `group` is the first one. *is stays false if the member that
- * answers is of release 0.3.0. */
+/* Sets *is if `group` is the metadata group, asking `first` without a login. *is stays false if the
+ * responding member runs release 0.3.0. */
 int tsm_node_find_first(struct tsm_sharding *n, uint64_t group, struct tsm_target *first, bool *is,
                         struct tsm_err *err);
 
 /* ---- placing.c ---- */
 
-/* Sets the owners of a Place edit, in the arena. They depend on which groups are alive, so they
- * must be in the entry. TSM_EMOVED: a new group has to report its measurements first. */
+/* Chooses the groups that own the measurements of a Place edit, allocating in `a`. The log entry
+ * must carry the choice, which depends on which groups are up. Returns TSM_EMOVED if a new group
+ * has to report its measurements first. */
 int tsm_node_choose_owners(struct tsm_sharding *n, struct tsm_map_edit *e, struct tsm_arena *a,
                            struct tsm_err *err);
 
 /* ---- announce.c ---- */
 
-/* Carries out a change in this group. TSM_EBUSY also if it creates a name that is not free yet. */
+/* Executes a change in this group. Also returns TSM_EBUSY if the change reuses a name whose drop
+ * another group has not confirmed yet. */
 int tsm_node_change_here(struct tsm_sharding *n, const struct tsm_change *c, struct tsm_err *err);
-/* Gives the map to the groups that have a drop to confirm, or to all, for about two seconds. */
+/* Sends the map to the groups with an unconfirmed drop, or to all. Stops after about two
+ * seconds. */
 void tsm_node_confirm_drops(struct tsm_sharding *n, bool all);
 
 /* ---- follower.c ---- */
 
-/* Begins to tell and to ask. */
+/* Starts to report this node to the metadata group at `map`, and to poll for the cluster map. */
 int tsm_follower_open(struct tsm_sharding *n, const char *map, const char *url,
                       struct tsm_follower **f, struct tsm_err *err);
-void tsm_follower_close(struct tsm_follower *f); /* NULL is allowed */
+void tsm_follower_close(struct tsm_follower *f); /* f may be NULL. */
 
-/* Members of the first group, as they were given. */
+/* Returns the URLs of the metadata group's members, as given by --map. */
 const char *tsm_follower_first(const struct tsm_follower *f);
-/* Whether this node advertises this URL. f may be NULL. */
+/* Returns true if this node advertises this URL. f may be NULL. */
 bool tsm_follower_has_url(const struct tsm_follower *f, struct tsm_str url);
-/* Whether this node belongs to another group than the first one, or does not know it yet. f may be
- * NULL. */
+/* Returns true if this node is outside the metadata group, or does not know yet. f may be NULL. */
 bool tsm_follower_is_elsewhere(const struct tsm_follower *f);
-/* Whether the first group has rejected this node, as when a recovery has left it behind. */
+/* Returns true if the metadata group has rejected this node, as when a recovery left it out. */
 bool tsm_follower_is_refused(const struct tsm_follower *f);
-/* Takes over all that the first group has acknowledged by now. TSM_EBUSY: it does not answer. */
+/* Adopts all changes that the metadata group has acknowledged. Returns TSM_EBUSY if it is down. */
 int tsm_follower_catch_up(struct tsm_follower *f, struct tsm_err *err);
-/* Has the first group edit the map. TSM_EQUERY, TSM_EMOVED: as tsm_meta_edit(). */
+/* Asks the metadata group to edit the map. TSM_EQUERY and TSM_EMOVED are as in tsm_meta_edit(). */
 int tsm_follower_edit(struct tsm_follower *f, const struct tsm_map_edit *e, struct tsm_err *err);
-/* Carries out a change. The first group changes the catalog, and this node takes that over. */
+/* Executes a change. Catalog changes go to the metadata group, and this node adopts the result. */
 int tsm_node_change(void *node, const struct tsm_change *c, struct tsm_err *err);
 
-/* claim.c: sends a change of the map for each database in which this group, the number of its log,
- * has measurements that the map lacks. */
+/* Calls send() with a map edit for each database in which this group has measurements that the map
+ * lacks. `group` is the id of this group's raft log. The code is in claim.c. */
 int tsm_node_claim(struct tsm_sharding *n, uint64_t group,
                    int (*send)(void *ctx, const struct tsm_map_edit *e, struct tsm_err *err),
                    void *ctx, struct tsm_err *err);
 
-/* ---- the other side: nodes of the first group ------------------------------------------------ */
+/* ---- for nodes of the metadata group ---- */
 
-/* Applies a change of the map, unless it would change nothing. TSM_EBUSY: the group has members
- * that do not know maps yet. */
+/* Applies an edit of the map, unless it would change nothing. Returns TSM_EBUSY if the group has
+ * members that do not support cluster maps yet. */
 int tsm_node_edit_map(struct tsm_sharding *n, const struct tsm_map_edit *e, struct tsm_err *err);
 
 /* ---- routing.c ---- */
 
-/* For a node with a follower. From now on n->service routes; n->backend stays that of the group.
- * n->routing is for tsm_node_routing_close() in any case. */
+/* Makes n->service route requests to the owning groups; n->backend stays local to this group.
+ * Requires n->follower. Call tsm_node_routing_close() even after a failure. */
 int tsm_node_routing_open(struct tsm_sharding *n, const char *url, struct tsm_err *err);
-/* No request may be under way. */
+/* Stops and frees the routing. No request may be in progress. */
 void tsm_node_routing_close(struct tsm_sharding *n);
 
 /* ---- type_guard.c ---- */
 
 int tsm_type_guard_open(struct tsm_sharding *n, struct tsm_type_guard **g, struct tsm_err *err);
-/* No write may be held any more. NULL is allowed, here and below. */
+/* Frees the guard, which may be NULL. No write may still be waiting in it. */
 void tsm_type_guard_close(struct tsm_type_guard *g);
-/* Sets w->conflicts or w->code, and calls go_on(), at once or later from the thread. */
+/* Checks a write's field types across groups, sets w->conflicts or w->code, and calls go_on(), at
+ * once or later from the guard's thread. If g is NULL, the write passes unchecked. */
 void tsm_type_guard_check(struct tsm_type_guard *g, struct tsm_write *w,
                           void (*go_on)(struct tsm_write *w));
 
 /* ---- strays.c ---- */
 
-/* Appends a portion (meta/portion.h) for each measurement with strays, and renews n->strays.
- * A portion that names a policy is of a database or policy that the cluster lacks.
- * TSM_EBUSY: the map does not have this group. */
+/* Appends a portion (meta/portion.h) for each measurement with strays, and updates n->strays. A
+ * portion names a policy only if the cluster lacks that policy or its database. Returns TSM_EBUSY
+ * if this group is not in the map. */
 int tsm_node_find_strays(struct tsm_sharding *n, struct tsm_buf *out, struct tsm_err *err);
-/* A thread that does so for the status. */
+/* Runs tsm_node_find_strays() periodically for the status, as a thread's main function. */
 void *tsm_node_strays_main(void *node);
 
 #endif

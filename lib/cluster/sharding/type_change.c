@@ -2,7 +2,7 @@
  * cluster/sharding/type_change.c: asks the owners for the types in their shards, and adds the
  * fields that the map lacks by compare-and-set.
  *
- * A field in the map is never altered. It is withdrawn, with a fence, and then added like a new one.
+ * A field in the map is never altered. It is withdrawn, with a fence, then added like a new one.
  * The owners have that fence in their logs before they answer, so no value of the old type follows.
  * If this node dies in between, the next write of the field adds it.
  */

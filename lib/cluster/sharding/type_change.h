@@ -5,36 +5,34 @@
 #include "cluster/sharding/sharding.h"
 #include "meta/split_fields.h"
 
-/* The fields of one write, by one map. */
+/* The state of checking one write's field types against one version of the cluster map. */
 struct tsm_type_check {
     struct tsm_sharding *sharding;
     const struct tsm_client_options *client;
     const struct tsm_meta *meta;
     struct tsm_split_fields fields;
-    uint8_t *types;  /* for each field: the one that it has, or TSM_TYPE_FREE */
-    uint8_t *wanted; /* the same, with what this write gives to the free ones */
-    /* For each field a table of the other types in shorter shards that overlap this group's, as
-     * after a change of the shard duration. p NULL: the owners have not told. */
+    uint8_t *types;  /* each field's existing type, or TSM_TYPE_FREE */
+    uint8_t *wanted; /* each field's existing type, or else the type that this write gives it */
+    /* For each field, a table of conflicting types in shorter shards that overlap this group's, as
+     * after a change of the shard duration. A table's p is NULL until the owning groups respond. */
     struct tsm_str *rivals;
-    bool has_waited; /* so long that it may take back a type that was just agreed */
+    bool has_waited; /* true if the write has waited long enough to withdraw a just agreed type */
 };
 
-/* TSM_ENOTFOUND: the group lacks the route. Any other failure is TSM_EBUSY. */
+/* Sends r to a group. Returns TSM_ENOTFOUND if it lacks the route, TSM_EBUSY for other failures. */
 int tsm_types_ask(const struct tsm_type_check *c, const struct tsm_group_map *map,
                   const struct tsm_group_entry *to, const struct tsm_client_request *r,
                   struct tsm_err *err);
-/* The newest map; tsm_meta_unref(). */
+/* Fetches the catalog with the newest cluster map. Release *m with tsm_meta_unref(). */
 int tsm_types_newest_map(const struct tsm_type_check *c, const struct tsm_meta **m,
                          struct tsm_err *err);
-/* Whether the write would store field i with a type that the map should have, and has not. */
+/* Returns true if the write gives field i a type that still has to be recorded in the map. */
 bool tsm_type_is_due(const struct tsm_type_check *c, size_t i);
 
-/*
- * Records the due fields of one measurement.
- * TSM_ECONFLICT: one has values of another type, which is in c->types now.
- * TSM_EMOVED: another change was first, or its points may still be on their way.
- * TSM_EQUERY: the first group cannot keep types.
- */
+/* Records the write's new field types of one measurement in the map. Returns TSM_ECONFLICT if a
+ * field has values of another type, which is then in c->types. Returns TSM_EMOVED if another change
+ * came first or its points may be in flight, and TSM_EQUERY if the metadata group cannot store
+ * types. */
 int tsm_types_record(struct tsm_type_check *c, const struct tsm_placement *p, struct tsm_err *err);
 
 #endif

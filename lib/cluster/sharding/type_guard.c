@@ -72,7 +72,7 @@ static bool is_cached(struct tsm_type_guard *g, const struct tsm_type_check *c, 
 }
 
 /* Finds the fields by the node's present map. Returns whether all their types are known. */
-static bool look(struct tsm_type_guard *g, struct held *h)
+static bool load_fields(struct tsm_type_guard *g, struct held *h)
 {
     struct tsm_type_check *c = &h->check;
     const struct tsm_write *w = h->write;
@@ -314,7 +314,7 @@ static int record_all(struct held *h, struct tsm_err *err)
 }
 
 /* TSM_EMOVED: to be tried again. */
-static int settle(struct tsm_type_guard *g, struct held *h, struct tsm_err *err)
+static int resolve_types(struct tsm_type_guard *g, struct held *h, struct tsm_err *err)
 {
     struct tsm_type_check *c = &h->check;
     const struct tsm_group_map *map = &c->meta->map;
@@ -372,10 +372,10 @@ static bool learns_newer_map(const struct tsm_type_check *c)
 static bool try_write(struct tsm_type_guard *g, struct held *h)
 {
     struct tsm_err err = {0};
-    if (look(g, h))
+    if (load_fields(g, h))
         return true;
     h->check.has_waited = ++h->tries > TRIES_POLITE;
-    int rc = settle(g, h, &err);
+    int rc = resolve_types(g, h, &err);
     if (rc == TSM_OK) {
         mark_conflicts(h);
         return true;
@@ -390,7 +390,7 @@ static bool try_write(struct tsm_type_guard *g, struct held *h)
 
 /* The entry names the map that has checked it, if that is older than the one that has routed it. So
  * a fence in between refuses it. */
-static void let_go(struct held *h)
+static void resume_write(struct held *h)
 {
     const struct tsm_meta *m = h->check.meta;
     struct tsm_map_version *by = &h->write->map;
@@ -425,7 +425,7 @@ static void *run(void *guard)
         for (struct held *h; (h = list);) {
             list = h->next;
             if (h->due <= tsm_monotonic() && try_write(g, h)) {
-                let_go(h);
+                resume_write(h);
                 tsm_free(h);
             } else {
                 hold(g, h);
@@ -443,8 +443,8 @@ void tsm_type_guard_check(struct tsm_type_guard *g, struct tsm_write *w,
     struct held h = {.write = w, .go_on = go_on};
     if (g)
         h.check = (struct tsm_type_check){.sharding = g->sharding, .client = &g->client};
-    if (!g || look(g, &h)) {
-        let_go(&h);
+    if (!g || load_fields(g, &h)) {
+        resume_write(&h);
     } else {
         struct held *kept = tsm_alloc(sizeof *kept);
         *kept = h;

@@ -9,46 +9,48 @@
 #include "raft/node.h"
 #include "store/engine/engine.h"
 
-/* A write from its arrival to its answer; made of one entry or several. */
+/* The state of a write from its arrival to its response. A write has one or more log entries. */
 struct tsm_write {
     struct tsm_data_node *node;
-    uint64_t level; /* of its entries */
+    uint64_t level; /* the feature version of the write's log entries */
     enum tsm_entry_limits limited;
     struct tsm_write_id id;
     struct tsm_map_version map;
     struct tsm_str db, rp;
     const struct tsm_points *points;
     struct tsm_points
-        owned; /* points is this, or the caller's who waits, or without some of them: */
-    struct tsm_points view; /* shares all but the array of points with one of these */
-    struct tsm_point *kept; /* that array, or NULL */
-    const char **conflicts; /* for each point why a guard refuses it, or NULL; may be NULL */
-    bool parsed;            /* as in struct tsm_write_to */
-    bool restores;          /* no limit on series holds */
-    bool spooled;           /* it may be many writes, which a proxy has acknowledged */
-    struct tsm_series_claim *claim; /* of cluster/cardinality/series_limit.h, or NULL */
-    /* Of that, too, or NULL. The write has come again under its id, and `more` of its points did
-     * not reach the log the first time. If just so many have no series, rejects them and returns
-     * true. Else it may set `cause`. The caller holds the mutex. */
+        /* `points` refers to `owned`, to a waiting caller's points, or to the filtered `view`. */
+        owned;
+    struct tsm_points view; /* a subset of the points, which shares their fields and strings */
+    struct tsm_point *kept; /* the array of points of `view`, or NULL */
+    const char **conflicts; /* NULL, or for each point the reason to reject it (NULL if none) */
+    bool parsed;            /* a copy of tsm_write_to.parsed */
+    bool restores;          /* true for a restore, to which no series limit applies */
+    bool spooled;           /* true if a proxy's spool sends one or more acknowledged writes */
+    /* The write's claim on new series (cluster/cardinality/series_limit.h), or NULL. */
+    struct tsm_series_claim *claim;
+    /* The series limit's callback (may be NULL) for a retried write, of which `more` points missed
+     * the log the first time. If exactly that many have no series, it rejects them and returns
+     * true. Otherwise it may set `cause`. The caller holds the mutex. */
     bool (*reject_again)(struct tsm_write *w, uint64_t more);
     struct tsm_buf text;
-    size_t bytes; /* counted as pending */
+    size_t bytes; /* the write's share of the node's pending bytes */
     tsm_written_fn *done;
     void *done_ctx;
-    tsm_reject_fn *reject; /* or NULL */
+    tsm_reject_fn *reject; /* the callback for rejected points, or NULL */
     void *reject_ctx;
-    /* Entries that are not applied and have not failed yet, and 1 while some are still proposed. */
+    /* The number of entries neither applied nor failed, plus 1 until all entries are proposed. */
     atomic_uint left;
 
-    pthread_mutex_t mutex; /* entries fail on one thread and are applied on another */
+    pthread_mutex_t mutex; /* guards the results, as entries fail and apply on different threads */
     int code;
     char *message;
     uint64_t rejected, expired;
-    char *cause;               /* of the first rejected point that had not expired */
-    struct tsm_rejected *list; /* all of them, when the write has an id; causes in the arena */
+    char *cause;               /* the reason for the first rejection of an unexpired point */
+    struct tsm_rejected *list; /* all rejections, if the write has an id; texts are in `causes` */
     size_t nlist, caplist;
     struct tsm_arena causes;
-    size_t offered; /* points, before any was left out */
+    size_t offered; /* the number of points before any was filtered out */
 };
 
 struct tsm_sharding *tsm_node_sharding(struct tsm_data_node *n);
@@ -56,25 +58,26 @@ void tsm_node_say(struct tsm_data_node *n, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 bool tsm_node_is_closing(struct tsm_data_node *n);
 void tsm_node_log(void *node, const char *message);
-/* The leader alone looks at the clock: the others do what its entries say. */
+/* Returns true on the leader. Only the leader acts on the clock; followers apply its entries. */
 bool tsm_node_leads(struct tsm_data_node *n);
-uint64_t tsm_node_group_id(struct tsm_data_node *n); /* 0: it has not joined yet */
-/* The catalog with all that its group has acknowledged; tsm_meta_unref(). */
+uint64_t tsm_node_group_id(struct tsm_data_node *n); /* Returns 0 before the node has joined. */
+/* Gets the catalog with all changes acknowledged by the group. Release *m with tsm_meta_unref(). */
 int tsm_node_read_meta(struct tsm_data_node *n, const struct tsm_meta **m, struct tsm_err *err);
-/* After a change of the catalog: waits until the members that follow have applied it, and the leases
- * on the old catalog have ended (net/api/freshness.h). */
+/* Waits until the active followers have applied a catalog change, and the leases on the old catalog
+ * have ended (net/api/freshness.h). */
 void tsm_node_await_copies(struct tsm_data_node *n);
-/* The leader proposes the highest level that all members know (cluster/state/entry.h). */
+/* On the leader, proposes the highest feature version that all members support. */
 void tsm_node_raise_level(struct tsm_data_node *n);
-/* Waits until readers see nothing of what entries up to this one remove. TSM_EBUSY: not in time. */
+/* Waits until readers see no data that entries up to `index` delete. A timeout is TSM_EBUSY. */
 int tsm_node_wait_removed(struct tsm_data_node *n, uint64_t index, unsigned timeout_ms,
                           struct tsm_err *err);
-/* Takes what has been written into files, and waits for it. */
+/* Flushes all written points to data files, and waits until the flush ends. */
 int tsm_data_node_flush(struct tsm_data_node *n, struct tsm_err *err);
-/* Carries out a change in this group. */
+/* Executes a change through this group's raft log. */
 int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
                             struct tsm_err *err);
-/* Whether a change is about the points of this group, not about what all groups share. */
+/* Returns true if a change affects this group's points, and not the catalog shared by all
+ * groups. */
 bool tsm_node_change_is_own(const struct tsm_change *c);
 int tsm_node_propose_edit(struct tsm_data_node *n, const struct tsm_map_edit *e,
                           struct tsm_err *err);

@@ -131,7 +131,7 @@ static void ask_peers(void *mirrors)
 }
 
 /* Does not wait long for a peer that is away. */
-static void tell_peers(void *mirrors)
+static void notify_peers(void *mirrors)
 {
     const struct tsm_client_request r = {.path = "/proxy/look"};
     (void)tsm_peers_send(((struct tsm_mirrors *)mirrors)->peers, &r, NULL);
@@ -176,7 +176,7 @@ static int open_lane(struct tsm_proxy *p, struct tsm_str urls, struct tsm_err *e
                                   .single = true, /* all servers get the same order */
                                   .missing = tsm_mirrors_make_database,
                                   .admits = tsm_mirrors_admit,
-                                  .falls_behind = tell_peers,
+                                  .falls_behind = notify_peers,
                                   .differs = differs,
                                   .ctx = p};
     if (tsm_fs_is_alias(p->opt.fs, o.dir))
