@@ -13,7 +13,7 @@
 #include "net/client/client.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/neighbour.h"
-#include "cli/narrowed.h"
+#include "cli/env_filters.h"
 #include "base/banned.h"
 
 static atomic_bool stop;
@@ -115,7 +115,7 @@ int main(int argc, char **argv)
     check_options();
     compact.common.data = tsm_foreign_follow(&program, compact.common.data);
     if (!compact.common.quiet)
-        tsm_tell_narrowed(&program, &compact.common.data, 1);
+        tsm_warn_env_filters(&program, &compact.common.data, 1);
     tsm_foreign_refuse(&program, compact.common.data);
     if (!compact.plan)
         tsm_stop_on_signals(on_signal);

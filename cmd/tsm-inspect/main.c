@@ -5,7 +5,7 @@
 
 #include "cli/away.h"
 #include "cli/foreign.h"
-#include "cli/narrowed.h"
+#include "cli/env_filters.h"
 #include "tsm-inspect/inspect.h"
 #include "store/disk/data_dir.h"
 #include "base/alloc.h"
@@ -196,8 +196,8 @@ int main(int argc, char **argv)
             tsm_foreign_tell(&program, in.operands[i]);
     /* The exit status of a check is taken for all data, also with -q. */
     if (!in.common.quiet || strstr("verify repair diff", command->name))
-        tsm_tell_narrowed(&program, (const char *const *)in.operands,
-                          command->run == tsm_inspect_restore ? 0 : in.noperands);
+        tsm_warn_env_filters(&program, (const char *const *)in.operands,
+                             command->run == tsm_inspect_restore ? 0 : in.noperands);
 
     struct tsm_err err = {0};
     int status = TSM_EXIT_OK;

@@ -8,7 +8,7 @@
 #include "query/change/delete_typos.h"
 #include "query/expr/reduce.h"
 #include "query/plan/tag_filter.h"
-#include "store/read/narrow.h"
+#include "store/read/key_filter.h"
 #include "base/banned.h"
 
 /* Marks the names as tags. Returns false for a term that an index cannot answer as written. */
@@ -116,7 +116,7 @@ static int keeps(void *selection, const struct tsm_series *series, struct tsm_st
 int tsm_selection_apply(struct tsm_selection *s, struct tsm_shard *shard, struct tsm_err *err)
 {
     bool all = !s->measurement && !s->tags && !shard->share.db;
-    return all ? TSM_OK : tsm_shard_narrow(shard, keeps, s, err);
+    return all ? TSM_OK : tsm_shard_filter_keys(shard, keeps, s, err);
 }
 
 int tsm_selection_check_tags(const struct tsm_selection *s, struct tsm_err *err)

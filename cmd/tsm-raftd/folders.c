@@ -176,7 +176,7 @@ int folders_choose(struct folders *f, struct tsm_err *err)
 
 static int lock_note(struct folders *f, enum tsm_home_part part, struct tsm_err *err)
 {
-    const char *folder = f->paths[part], *note = join(f, folder, TSM_HOME_NOTE);
+    const char *folder = f->paths[part], *note = join(f, folder, TSM_HOME_MARKER);
     int rc = tsm_fs_make_dirs(fs, folder, err);
     if (rc == TSM_OK)
         rc = tsm_lock_open(fs, note, &f->notes[part], err);
@@ -196,7 +196,7 @@ static int write_note(struct folders *f, enum tsm_home_part part, struct tsm_err
     size_t n = strlen(text);
     errno = ENOSPC; /* the cause of a short write */
     if (pwrite(fd, text, n, 0) != (ssize_t)n || ftruncate(fd, (off_t)n) != 0 || fsync(fd) != 0)
-        return tsm_err_sys(err, errno, "write %s/" TSM_HOME_NOTE, folder);
+        return tsm_err_sys(err, errno, "write %s/" TSM_HOME_MARKER, folder);
     return tsm_fs_sync_dir(fs, folder, err);
 }
 

@@ -204,7 +204,7 @@ static void sweep(const struct tsm_compact *c)
 /* A compaction would make the loss permanent. */
 static bool is_incomplete(struct tsm_compact *c, const struct tsm_shard_source *source)
 {
-    char *lack = tsm_inventory_judge(c->fs, source->path).lack;
+    char *lack = tsm_inventory_verdict_of(c->fs, source->path).lack;
     if (!lack)
         return false;
     c->totals.damaged++;

@@ -26,7 +26,7 @@ static int find_disk(const struct tsm_fs *fs, const char *shard, struct disks *a
                      struct disk **disk, struct tsm_err *err)
 {
     struct disk d = {.shard = shard};
-    int e = tsm_fs_room(fs, shard, &d.room, &d.total);
+    int e = tsm_fs_free_space(fs, shard, &d.room, &d.total);
     size_t at = 0;
     while (at < all->n && all->items[at].total != d.total)
         at++;

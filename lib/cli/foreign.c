@@ -62,7 +62,7 @@ void tsm_foreign_follow_all(const struct tsm_program *p, char **operands)
     for (; *operands; operands++) {
         struct tsm_arena a = {0};
         const char *way = *operands;
-        bool is_copy = tsm_home_has_note(way) && tsm_home_follow(way, &a) == way;
+        bool is_copy = tsm_home_has_marker(way) && tsm_home_follow(way, &a) == way;
         if (*way && !is_copy && !tsm_home_above(*operands, &way, &a))
             way = tsm_foreign_follow(p, *operands);
         if (way != *operands && strcmp(way, tsm_place_resolve(*operands, &a)) != 0)

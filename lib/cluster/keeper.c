@@ -162,7 +162,7 @@ void *tsm_node_keeper_main(void *arg)
             struct tsm_err stall = {0};
             tsm_node_find_stall(n, &stall);
             tsm_raft_set_stalled(n->raft, stall.msg[0] != 0);
-            tsm_raft_set_unavailable(n->raft, tsm_files_figures(n->files, NULL).unavailable);
+            tsm_raft_set_unavailable(n->raft, tsm_files_stats(n->files, NULL).unavailable);
             tsm_raft_set_full(n->raft, tsm_node_check_room(n, NULL) != TSM_OK);
             tsm_node_reclaim(n, &reclaiming);
             tsm_node_fit_memory(n);

@@ -173,7 +173,7 @@ static void settle_points(struct tsm_csv *csv, struct tsm_csv_part *part, uint64
         enum tsm_csv_repeat is = tsm_csv_note_row(&csv->repeats, notes[i].series, p->time,
                                                   notes[i].fields, notes[i].values, &before);
         if (is != TSM_CSV_NEW)
-            tsm_csv_settle_repeat(csv, part, i, is == TSM_CSV_REPEAT ? &before : NULL, line);
+            tsm_csv_handle_repeat(csv, part, i, is == TSM_CSV_REPEAT ? &before : NULL, line);
     }
 }
 
@@ -268,8 +268,8 @@ void tsm_csv_close(struct tsm_csv *csv)
         return;
     if (csv->table) {
         tsm_csv_tell_losses(csv);
-        tsm_csv_tell_repeats(csv);
-        tsm_csv_tell_of_odd_lines(csv);
+        tsm_csv_report_repeats(csv);
+        tsm_csv_report_odd_lines(csv);
     }
     free_table(csv->table);
     release_sample(csv);

@@ -213,7 +213,7 @@ void tsm_csv_measure_rows(const struct tsm_csv *csv, struct tsm_csv_table *t, st
 
 /* ---- at the end ------------------------------------------------------------------------------ */
 
-void tsm_csv_tell_of_odd_lines(struct tsm_csv *csv)
+void tsm_csv_report_odd_lines(struct tsm_csv *csv)
 {
     static const char *const texts[TSM_CSV_ODD_KINDS][2] = {
         [TSM_CSV_NOTE] = {"totals and comments", "to pass over them, give --skip-rows totals"},

@@ -312,7 +312,7 @@ static bool is_clash(const struct tsm_csv_table *t, const struct tsm_csv_note *n
            (note->fields & before->fields & ~t->shared || !(note->fields & ~before->fields));
 }
 
-void tsm_csv_settle_repeat(struct tsm_csv *csv, struct tsm_csv_part *part, size_t point,
+void tsm_csv_handle_repeat(struct tsm_csv *csv, struct tsm_csv_part *part, size_t point,
                            const struct tsm_csv_seen *before, uint64_t line)
 {
     const struct tsm_csv_note *note = (const struct tsm_csv_note *)(void *)part->notes.data + point;
@@ -362,7 +362,7 @@ bool tsm_csv_has_clashed(const struct tsm_csv *csv)
     return csv->misread || csv->clashes.n > csv->points / TSM_CSV_RARE + 1;
 }
 
-void tsm_csv_tell_repeats(struct tsm_csv *csv)
+void tsm_csv_report_repeats(struct tsm_csv *csv)
 {
     const bool failed = tsm_csv_has_clashed(csv);
     const struct tsm_csv_count *rows = failed ? &csv->clashes : &csv->repeated;

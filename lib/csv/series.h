@@ -60,10 +60,10 @@ int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
                         struct tsm_err *err);
 /* Counts a possible duplicate point, or tags it with a number. `before` describes the earlier row,
  * and is NULL if the point could not be checked. `line` is added to the point's line number. */
-void tsm_csv_settle_repeat(struct tsm_csv *csv, struct tsm_csv_part *part, size_t point,
+void tsm_csv_handle_repeat(struct tsm_csv *csv, struct tsm_csv_part *part, size_t point,
                            const struct tsm_csv_seen *before, uint64_t line);
 /* Returns true if the rows that have overwritten different ones so far make the load fail. */
 bool tsm_csv_has_clashed(const struct tsm_csv *csv);
-void tsm_csv_tell_repeats(struct tsm_csv *csv);
+void tsm_csv_report_repeats(struct tsm_csv *csv);
 
 #endif

@@ -217,7 +217,7 @@ struct tsm_csv_column *tsm_csv_column(const struct tsm_csv_table *t, struct tsm_
 enum tsm_csv_odd tsm_csv_line_kind(const struct tsm_csv_scan *s);
 /* Decides what happens to odd lines. It needs t->width and t->nneeded, and may raise the first. */
 void tsm_csv_measure_rows(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows);
-void tsm_csv_tell_of_odd_lines(struct tsm_csv *csv);
+void tsm_csv_report_odd_lines(struct tsm_csv *csv);
 
 /* ---- headerless.c ---- */
 

@@ -250,7 +250,7 @@ static int find(struct tsm_csv_time_sample *s, struct tsm_err *err)
 {
     const struct tsm_csv_options *opt = s->csv->opt;
     struct tsm_csv_table *t = s->t;
-    tsm_csv_look_at_columns(s);
+    tsm_csv_profile_columns(s);
     if (opt->zone_column.n && (t->zone_column = place_of(t, opt->zone_column)) == TSM_CSV_NO_COLUMN)
         return tsm_err_set(err, TSM_EUSAGE, "csv: no column '%.*s'",
                            TSM_CSV_SHOWN(opt->zone_column));

@@ -31,7 +31,7 @@ static void note_cell(const struct tsm_csv_table *t, struct tsm_csv_candidate *c
     c->last = cell;
 }
 
-void tsm_csv_look_at_columns(struct tsm_csv_time_sample *s)
+void tsm_csv_profile_columns(struct tsm_csv_time_sample *s)
 {
     struct tsm_csv_scan scan;
     s->all = tsm_arena_calloc(&s->arena, s->t->ncolumns * sizeof *s->all);

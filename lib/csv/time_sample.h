@@ -37,7 +37,7 @@ static inline bool tsm_csv_mostly(const struct tsm_csv_candidate *c, size_t n)
 
 /* ---- time_sample.c ---- */
 
-void tsm_csv_look_at_columns(struct tsm_csv_time_sample *s);
+void tsm_csv_profile_columns(struct tsm_csv_time_sample *s);
 /* Returns a column's non-empty cells; for TSM_CSV_NO_COLUMN, the joined time columns. */
 struct tsm_csv_texts tsm_csv_texts_of(struct tsm_csv_time_sample *s, size_t column);
 /* Returns true if options, annotations or stored tags give the column a role other than time. */

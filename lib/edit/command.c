@@ -157,7 +157,7 @@ static bool bind_term(void *visit, const struct tsm_expr *e)
     bool field = name->u.var.type != TSM_DATA_UNKNOWN || tsm_str_eq(name->u.var.name, v->operand) ||
                  (is_known(v, name, TSM_DATA_ANY_FIELD) && !is_known(v, name, TSM_DATA_TAG));
     if (v->deletes && v->keys->n && v->rc == TSM_OK && !field && !is_known(v, name, TSM_DATA_TAG) &&
-        tsm_delete_is_wide(e))
+        tsm_delete_matches_all(e))
         v->rc = refuse(e, "there is no such tag or field, so all points would match", v->err);
     name->u.var.type = field && name->u.var.type != TSM_DATA_TAG ? TSM_DATA_STRING : TSM_DATA_TAG;
     return false;

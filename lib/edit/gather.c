@@ -255,7 +255,7 @@ static int check_room(const struct gather *g, uint64_t bytes, struct tsm_err *er
 {
     const struct tsm_editor *e = g->e;
     uint64_t room, total;
-    if (tsm_fs_room(e->opt->fs, e->folder, &room, &total) < 0 ||
+    if (tsm_fs_free_space(e->opt->fs, e->folder, &room, &total) < 0 ||
         room >= bytes + g->largest + tsm_reserve_bytes(e->opt->reserve, total))
         return TSM_OK;
     return tsm_err_set(err, TSM_ELIMIT,

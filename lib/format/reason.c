@@ -17,8 +17,8 @@ static const struct {
     [TSM_REASON_NO_ADMIN] = {"no-admin", 401, 403, "create admin user first"},
     [TSM_REASON_REVOKED] = {"revoked", 401, 401, "the credential was revoked"},
     [TSM_REASON_NO_FIELDS] = {"no-fields", 0, 400, "fields not supported in WHERE clause"},
-    [TSM_REASON_BAD_QUESTION] = {"bad-question", 0, 0, "question of another machine cannot be"},
-    [TSM_REASON_UNSETTLED] = {"unsettled-type", 503, 503, TSM_TYPE_UNSETTLED},
+    [TSM_REASON_BAD_REQUEST] = {"bad-question", 0, 0, "question of another machine cannot be"},
+    [TSM_REASON_TYPE_PENDING] = {"unsettled-type", 503, 503, TSM_TYPE_PENDING},
     [TSM_REASON_OTHER_GROUP] = {"other-group", 421, 421, ""},
     [TSM_REASON_NO_ROUTE] = {"no-route", 404, 404, ""},
 };

@@ -9,7 +9,7 @@
 #include "base/buf.h"
 
 #define TSM_REASON_HEADER "X-Tsm-Reason"
-#define TSM_TYPE_UNSETTLED "the groups cannot agree on a field type now"
+#define TSM_TYPE_PENDING "the groups cannot agree on a field type now"
 
 enum tsm_reason {
     TSM_REASON_NONE,
@@ -20,8 +20,8 @@ enum tsm_reason {
     TSM_REASON_NO_ADMIN,      /* Logins are required, and there is no administrator yet. */
     TSM_REASON_REVOKED,       /* The credential of a node or proxy was revoked. */
     TSM_REASON_NO_FIELDS,     /* A delete has a field in its condition. */
-    TSM_REASON_BAD_QUESTION,  /* Another node's query request cannot be decoded. */
-    TSM_REASON_UNSETTLED,     /* A field's type is not agreed yet; other writes may succeed. */
+    TSM_REASON_BAD_REQUEST,   /* Another node's query request cannot be decoded. */
+    TSM_REASON_TYPE_PENDING,  /* A field's type is not agreed yet; other writes may succeed. */
     TSM_REASON_OTHER_GROUP,   /* The request is meant for another group (meta/addressee.h). */
     TSM_REASON_NO_ROUTE,
 };

@@ -67,7 +67,7 @@ static bool open_file(struct tsm_spill *s)
     uint64_t room, total;
     if (!s->folder ||
         (!tsm_fs_exists(fs, s->folder) && tsm_fs_make_dirs(fs, s->folder, NULL) != TSM_OK) ||
-        tsm_fs_room(fs, s->folder, &room, &total) != 0 || room / 4 < IN_MEMORY)
+        tsm_fs_free_space(fs, s->folder, &room, &total) != 0 || room / 4 < IN_MEMORY)
         return false;
     struct tsm_buf path = {0};
     tsm_buf_printf(&path, "%s/spill-%" PRId64, s->folder, tsm_monotonic());

@@ -223,7 +223,7 @@ static bool overtakes_type(struct waiting *w, const struct tsm_meta *m,
             continue;
         if (tsm_monotonic() - w->since > (s.away ? ELECTION : TYPE_PATIENCE))
             tsm_err_set(err, TSM_EBUSY,
-                        TSM_TYPE_UNSETTLED ": another type is in the spool for group %" PRIu64,
+                        TSM_TYPE_PENDING ": another type is in the spool for group %" PRIu64,
                         l->all[i]->number);
         return true;
     }
@@ -241,7 +241,7 @@ static void send_in_order(struct waiting *w, const struct tsm_meta *m,
     bool split = sorter && fields.n && m->map.ngroups > 1;
     w->any = w->any && !(split && tsm_spooled_types_change(&fields));
     if (w->accepted && !w->any)
-        tsm_err_set(&err, TSM_EBUSY, TSM_TYPE_UNSETTLED ": the first group does not answer");
+        tsm_err_set(&err, TSM_EBUSY, TSM_TYPE_PENDING ": the first group does not answer");
     bool goes = !err.code && tsm_sorter_enter(sorter, m, w->any);
     if (goes && split && overtakes_type(w, m, &fields, &err)) {
         goes = false;

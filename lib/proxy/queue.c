@@ -227,7 +227,7 @@ static bool is_admitted(struct tsm_queue *q, enum tsm_parcel_kind kind, struct t
 /* The group works, but cannot take a field type of these points now. */
 static bool is_unsettled(const struct tsm_delivery *d)
 {
-    return d->code == TSM_EBUSY && d->answer.head.reason == TSM_REASON_UNSETTLED;
+    return d->code == TSM_EBUSY && d->answer.head.reason == TSM_REASON_TYPE_PENDING;
 }
 
 /* Delivers. Has a missing database made, and what has moved brought to its group. */

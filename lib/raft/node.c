@@ -517,7 +517,7 @@ static int look_after_group(struct tsm_raft_node *n, bool retiring, struct tsm_e
     if (rc == TSM_OK)
         rc = tsm_raft_join_look(n, now, err);
     if (rc == TSM_OK)
-        rc = tsm_raft_room_look(n, now, err);
+        rc = tsm_raft_poll_disk_space(n, now, err);
     if (rc == TSM_OK)
         rc = tsm_replica_grow(n->replica, now, err);
     return rc == TSM_OK && wish.id

@@ -207,7 +207,7 @@ bool tsm_raft_is_full(const struct tsm_raft_node *n);
 int tsm_raft_check_paused(const struct tsm_raft_node *n, struct tsm_err *err);
 /* By the node's thread: as fit() of the replica, and from time to time. */
 size_t tsm_raft_room_fit(void *node, const struct tsm_raft_log_entry *entries, size_t count);
-int tsm_raft_room_look(struct tsm_raft_node *n, uint64_t now, struct tsm_err *err);
+int tsm_raft_poll_disk_space(struct tsm_raft_node *n, uint64_t now, struct tsm_err *err);
 
 /* ---- node_read.c ---- */
 

@@ -133,7 +133,7 @@ size_t tsm_raft_room_fit(void *node, const struct tsm_raft_log_entry *entries, s
     return paused ? fit : count;
 }
 
-int tsm_raft_room_look(struct tsm_raft_node *n, uint64_t now, struct tsm_err *err)
+int tsm_raft_poll_disk_space(struct tsm_raft_node *n, uint64_t now, struct tsm_err *err)
 {
     uint64_t room = measure(n);
     tsm_raft_log_limit_segments(n->log, room / SEGMENT_SHARE);

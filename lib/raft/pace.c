@@ -30,8 +30,8 @@ unsigned tsm_pace_allow(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
     return n;
 }
 
-bool tsm_pace_hear(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
-                   const struct raft_append_entries_result *a)
+bool tsm_pace_on_response(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
+                          const struct raft_append_entries_result *a)
 {
     p->ready = a->capacity != TSM_RAFT_NO_ROOM;
     if (!p->ready) {

@@ -26,7 +26,7 @@ struct tsm_raft_pace {
 unsigned tsm_pace_allow(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                         const struct raft_append_entries *a);
 /* Records a response. Returns true if the member has lost entries that it had acknowledged. */
-bool tsm_pace_hear(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
-                   const struct raft_append_entries_result *a);
+bool tsm_pace_on_response(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
+                          const struct raft_append_entries_result *a);
 
 #endif

@@ -85,7 +85,7 @@ static void hear_follower(struct tsm_replica *r, const struct raft_message *m)
     if (!f || m->append_entries_result.term != f->term)
         return;
     f->answered_at = r->now;
-    if (!tsm_pace_hear(&f->pace, r->now, match, &m->append_entries_result))
+    if (!tsm_pace_on_response(&f->pace, r->now, match, &m->append_entries_result))
         return;
     tsm_libraft_forget_progress(&r->core, m->server_id);
     *f = (struct tsm_replica_follower){0};

@@ -79,7 +79,7 @@ static bool has_room(struct tsm_ship *s, const struct tsm_backup_file *f, uint64
 {
     uint64_t room, total;
     char *folder = tsm_backup_file_folder(s->data, f);
-    bool has = tsm_fs_room(s->fs, folder, &room, &total) == 0 &&
+    bool has = tsm_fs_free_space(s->fs, folder, &room, &total) == 0 &&
                room > 2 * size + total / FREE_SHARE;
     if (!has)
         tsm_ship_say(s, TSM_SHIP_NOTICE, "%s: no room to rewrite its evicted files", folder);

@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 #include "base/banned.h"
 
-int tsm_fs_room(const struct tsm_fs *fs, const char *path, uint64_t *room, uint64_t *total)
+int tsm_fs_free_space(const struct tsm_fs *fs, const char *path, uint64_t *room, uint64_t *total)
 {
     int e = fs->space(fs->ctx, path, room, total);
     if (e == 0 ? *room || *total : e != -ENOSYS && e != -EOPNOTSUPP)

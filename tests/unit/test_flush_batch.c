@@ -59,7 +59,7 @@ static void check(const struct tsm_fs *fs, int weeks, size_t least)
     for (int i = 1; i <= weeks; i++) {
         struct tsm_shard_files files;
         char *dir = tsm_path_shard("/d", TSM_STR("db"), TSM_STR("autogen"), (uint64_t)i);
-        const char *lack = tsm_inventory_judge(fs, dir).lack;
+        const char *lack = tsm_inventory_verdict_of(fs, dir).lack;
         assert_string_equal(lack ? lack : "", "");
         assert_int_equal(tsm_shard_files_open(fs, dir, NULL, on_damage, NULL, &files, NULL),
                          TSM_OK);

@@ -35,7 +35,7 @@ static size_t collect(struct tsm_data_node *n, struct figure *f)
     uint64_t pending = n->pending;
     pthread_mutex_unlock(&n->flow);
     struct tsm_stores_figures stores = tsm_stores_figures(n->stores);
-    struct tsm_files_figures files = tsm_files_figures(n->files, NULL);
+    struct tsm_files_stats files = tsm_files_stats(n->files, NULL);
     const struct figure all[] = {
         {"write", "requests_total", "writes taken in", atomic_load(&n->counts.writes)},
         {"write", "rows_total", "rows in them", atomic_load(&n->counts.rows)},

@@ -86,7 +86,7 @@ int tsm_node_trouble(struct tsm_data_node *n, bool others, struct tsm_err *err)
     struct tsm_err damage;
     int rc = find_trouble(n, others, err);
     struct tsm_err other = *err;
-    if (tsm_files_figures(n->files, &damage).damaged)
+    if (tsm_files_stats(n->files, &damage).damaged)
         tsm_err_set(err, other.msg[0] ? other.code : damage.code, "%.500s%s%s", other.msg,
                     other.msg[0] ? "; " : "", damage.msg);
     return rc;

@@ -147,7 +147,7 @@ static bool should_step_down(struct tsm_files *f)
 {
     return atomic_load(&f->node->failing_since) ||
            (tsm_monotonic() - f->led_since > STAY_MS * TSM_MSEC &&
-            tsm_files_figures(f, NULL).unavailable);
+            tsm_files_stats(f, NULL).unavailable);
 }
 
 static void lead(struct tsm_files *f)

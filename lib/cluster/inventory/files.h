@@ -63,13 +63,13 @@ struct tsm_listed_file;
 /* Reads all blocks of a file and compares its digest. Returns TSM_ECORRUPT for a damaged file. */
 int tsm_files_verify(struct tsm_inventory *v, struct tsm_listed_file *file, struct tsm_err *err);
 
-struct tsm_files_figures {
+struct tsm_files_stats {
     uint64_t damaged;     /* the number of damaged files on this node */
     uint64_t unavailable; /* damaged files that no member could supply for a while */
     uint64_t healed;      /* files repaired by fetching a copy since the node started */
 };
 /* Returns the damage statistics. err (may be NULL) gets the first damage, if any, with advice. */
-struct tsm_files_figures tsm_files_figures(struct tsm_files *f, struct tsm_err *err);
+struct tsm_files_stats tsm_files_stats(struct tsm_files *f, struct tsm_err *err);
 /* True if there are other members to repair files from. The caller must not hold the mutex. */
 bool tsm_files_has_peers(struct tsm_files *f);
 /* Returns TSM_EBUSY if this member has peers and its shard is damaged, or is replacing its

@@ -177,7 +177,7 @@ static int find_cause(struct tsm_files *f, const struct tsm_files_item *item,
     return rc;
 }
 
-const char *tsm_files_cure(struct tsm_files *f, const char *cause, bool unavailable)
+const char *tsm_files_repair_advice(struct tsm_files *f, const char *cause, bool unavailable)
 {
     if (!unavailable && tsm_files_has_peers(f))
         return "the shard is being restored from other members";
@@ -190,7 +190,7 @@ const char *tsm_files_cure(struct tsm_files *f, const char *cause, bool unavaila
 
 void tsm_files_report(struct tsm_files *f)
 {
-    tsm_raft_set_damaged(f->node->raft, tsm_files_figures(f, NULL).damaged);
+    tsm_raft_set_damaged(f->node->raft, tsm_files_stats(f, NULL).damaged);
 }
 
 static void note_damage(struct tsm_files *f, struct tsm_files_item *item, const char *cause,
@@ -212,7 +212,7 @@ static void note_damage(struct tsm_files *f, struct tsm_files_item *item, const 
         if (!atomic_load(&f->replicated)) /* a member refuses its readers */
             tsm_engine_forget_readers(f->node->engine, item->folder);
         tsm_files_report(f);
-        tsm_node_say(f->node, "damage: %s; %s", cause, tsm_files_cure(f, cause, false));
+        tsm_node_say(f->node, "damage: %s; %s", cause, tsm_files_repair_advice(f, cause, false));
     }
 }
 
@@ -321,7 +321,7 @@ int tsm_files_check_complete(struct tsm_files *f, struct tsm_str db, struct tsm_
     if (rc == TSM_OK && tsm_overwritten_check(f->node->fs, folder, since, &v, err) != TSM_OK)
         rc = err->code = TSM_EBUSY;
     tsm_inventory_release(&v);
-    struct tsm_inventory_verdict verdict = tsm_inventory_judge(f->node->fs, folder);
+    struct tsm_inventory_verdict verdict = tsm_inventory_verdict_of(f->node->fs, folder);
     if (rc == TSM_OK)
         rc = tsm_files_admit(f, shard, folder, &verdict, err);
     if (rc == TSM_OK && verdict.lack)
@@ -355,7 +355,7 @@ static int check_typed(struct tsm_files *f, uint64_t shard, struct tsm_err *err)
         return TSM_OK;
     int rc = tsm_files_check_usable(f, shard, err);
     if (rc == TSM_OK) {
-        verdict = tsm_inventory_judge(f->node->fs, folder);
+        verdict = tsm_inventory_verdict_of(f->node->fs, folder);
         rc = tsm_files_admit(f, shard, folder, &verdict, err);
     }
     pthread_mutex_lock(&f->mutex);
@@ -410,7 +410,7 @@ bool tsm_files_withhold(struct tsm_files *f)
 {
     struct tsm_err why = {0};
     int64_t now = tsm_monotonic();
-    if (!tsm_files_figures(f, &why).damaged)
+    if (!tsm_files_stats(f, &why).damaged)
         return tsm_files_has_damage(f);
     pthread_mutex_lock(&f->mutex);
     bool logs = !f->withheld_at || now - f->withheld_at > 10 * TSM_MINUTE;
@@ -423,9 +423,9 @@ bool tsm_files_withhold(struct tsm_files *f)
     return true;
 }
 
-struct tsm_files_figures tsm_files_figures(struct tsm_files *f, struct tsm_err *err)
+struct tsm_files_stats tsm_files_stats(struct tsm_files *f, struct tsm_err *err)
 {
-    struct tsm_files_figures sum = {.healed = atomic_load(&f->healed)};
+    struct tsm_files_stats sum = {.healed = atomic_load(&f->healed)};
     struct tsm_err first = {0};
     bool alone = !tsm_files_has_peers(f);
     pthread_mutex_lock(&f->mutex);
@@ -443,6 +443,6 @@ struct tsm_files_figures tsm_files_figures(struct tsm_files *f, struct tsm_err *
     if (sum.damaged)
         tsm_err_set(err, TSM_ECORRUPT, "%" PRIu64 " damaged file%s: %.700s; %s", sum.damaged,
                     sum.damaged == 1 ? "" : "s", first.msg,
-                    tsm_files_cure(f, first.msg, sum.unavailable));
+                    tsm_files_repair_advice(f, first.msg, sum.unavailable));
     return sum;
 }

@@ -170,7 +170,7 @@ bool tsm_files_check(struct tsm_files *f, struct tsm_files_item *item, struct ts
 /* Clears the shard's damage, once its files are intact and the engine has reloaded them. */
 void tsm_files_end_damage(struct tsm_files *f, struct tsm_files_item *item);
 /* Returns a text on how the damage is or can be repaired. Thread-safe; do not hold f->mutex. */
-const char *tsm_files_cure(struct tsm_files *f, const char *cause, bool unavailable);
+const char *tsm_files_repair_advice(struct tsm_files *f, const char *cause, bool unavailable);
 /* Reports the number of damaged files to the other members. Thread-safe. */
 void tsm_files_report(struct tsm_files *f);
 /* Removes a file name from item->corrupt, or all names if `name` is NULL. */

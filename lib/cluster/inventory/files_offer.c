@@ -88,7 +88,7 @@ static int learn_digests(struct tsm_files *f, const struct tsm_files_item *item,
     int rc = TSM_OK;
     for (size_t i = 0; i < v->n && rc == TSM_OK && !tsm_files_is_closing(f); i++)
         if (!v->files[i].digest && v->files[i].state == TSM_LISTED_INTACT)
-            rc = tsm_inventory_learn(v, &v->files[i], TSM_FILES_HOLDER, err);
+            rc = tsm_inventory_record_digest(v, &v->files[i], TSM_FILES_HOLDER, err);
     if (rc == TSM_ECORRUPT || rc == TSM_EIO)
         tsm_files_suspect(f, item->shard);
     return rc == TSM_ENOTFOUND ? TSM_EBUSY : rc;

@@ -69,8 +69,9 @@ static int repair(struct tsm_files *f, uint64_t shard, bool suspect, uint64_t *f
     if (!installing && !tsm_files_is_live(f, shard))
         return tsm_err_set(err, TSM_ENOTFOUND, "there is no shard %" PRIu64, shard);
     if (cause.code)
-        return tsm_err_set(err, TSM_ECORRUPT, "it is damaged; %s",
-                           tsm_files_cure(f, cause.msg, tsm_files_figures(f, NULL).unavailable));
+        return tsm_err_set(
+            err, TSM_ECORRUPT, "it is damaged; %s",
+            tsm_files_repair_advice(f, cause.msg, tsm_files_stats(f, NULL).unavailable));
     return checked ? TSM_OK
                    : tsm_err_set(err, TSM_EBUSY,
                                  "the files of shard %" PRIu64 " are being replaced", shard);
@@ -95,7 +96,7 @@ static bool check_file(struct tsm_data_node *n, struct tsm_inventory *v,
     if (!intact)
         atomic_fetch_add(&n->counts.damaged, 1);
     else if (!file->digest) /* else the next round does it */
-        (void)tsm_inventory_learn(v, file, "tsm-raftd", &err);
+        (void)tsm_inventory_record_digest(v, file, "tsm-raftd", &err);
     atomic_fetch_add(&n->counts.scrubbed, 1);
     return intact;
 }
@@ -179,13 +180,13 @@ static void *round_main(void *files)
 {
     struct tsm_files *f = files;
     struct round r = {0};
-    struct tsm_files_figures left;
+    struct tsm_files_stats left;
     struct tsm_err damage;
     if (!check_all(f->node, &r) || tsm_files_is_closing(f) ||
         atomic_load(&f->node->complete_from) == UINT64_MAX)
         tsm_err_set(&r.trouble, TSM_EBUSY, "it is shutting down, or its files are being replaced");
     do
-        left = tsm_files_figures(f, &damage);
+        left = tsm_files_stats(f, &damage);
     while (left.damaged > left.unavailable && tsm_job_wait(&f->scrub.thread, POLL_MS * TSM_MSEC));
     tsm_files_report(f);
     pthread_mutex_lock(&f->mutex);

@@ -80,8 +80,8 @@ static bool has_new_traces(struct scan *l, struct tsm_str db, const struct tsm_r
 
 static struct tsm_external_changes scan(struct scan *l, const struct tsm_meta *m)
 {
-    bool log = is_original(l, "raft"), meta = is_original(l, "meta/" TSM_HOME_NOTE);
-    bool data = is_original(l, "data/" TSM_HOME_NOTE);
+    bool log = is_original(l, "raft"), meta = is_original(l, "meta/" TSM_HOME_MARKER);
+    bool data = is_original(l, "data/" TSM_HOME_MARKER);
     /* For disks that know no times of birth. */
     bool has_position = tsm_fs_exists(l->fs, below(l, POSITION));
     bool lost_position = !is_known(l, POSITION, has_position) && !has_position;

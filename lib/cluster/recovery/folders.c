@@ -657,7 +657,7 @@ static size_t recall_shard(const struct tsm_folders *f, const char *folder,
                                             .size = s->files[i].size,
                                             .digest = s->files[i].digest};
     /* A journal that cannot be read is reported by its readers. */
-    if (tsm_inventory_recall(f->fs, folder, files, s->n, true, &err) == TSM_OK)
+    if (tsm_inventory_find_lost(f->fs, folder, files, s->n, true, &err) == TSM_OK)
         for (size_t i = 0; i < s->n; i++)
             lost += files[i].state == TSM_LISTED_MISSING;
     lost = lost && is_live(f, s->shard) ? lost : 0;
@@ -667,7 +667,8 @@ static size_t recall_shard(const struct tsm_folders *f, const char *folder,
                                              "%s/%s: the file is missing, and the inventory has "
                                              "lost its entry",
                                              folder, files[i].name));
-    if (lost && !dry_run && tsm_inventory_recall(f->fs, folder, files, s->n, false, &err) != TSM_OK)
+    if (lost && !dry_run &&
+        tsm_inventory_find_lost(f->fs, folder, files, s->n, false, &err) != TSM_OK)
         f->warn(f->ctx, err.msg);
     tsm_free(files);
     tsm_arena_release(&a);

@@ -354,7 +354,7 @@ static void refuse(const struct held *h, struct tsm_err *err)
         tsm_err_wrap(err, TSM_EBUSY, "field \"%.*s\" on measurement \"%.*s\"", (int)f->span.field.n,
                      f->span.field.p, (int)f->placement->measurement.n,
                      f->placement->measurement.p);
-    h->write->code = tsm_err_wrap(err, TSM_EBUSY, TSM_TYPE_UNSETTLED);
+    h->write->code = tsm_err_wrap(err, TSM_EBUSY, TSM_TYPE_PENDING);
     h->write->message = tsm_strdup(err->msg);
 }
 

@@ -213,7 +213,7 @@ static int await_count(struct tsm_sizes *s, struct count *c, struct tsm_err *err
     return rc;
 }
 
-int tsm_sizes_give(struct tsm_sizes *s, enum tsm_sizes_of kind, struct tsm_sink *sink,
+int tsm_sizes_emit(struct tsm_sizes *s, enum tsm_sizes_of kind, struct tsm_sink *sink,
                    struct tsm_err *err)
 {
     struct count *c = &s->counts[kind];

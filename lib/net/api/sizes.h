@@ -17,7 +17,7 @@ void tsm_sizes_free(struct tsm_sizes *s); /* NULL is allowed */
 
 /* Sends the last completed count to the sink, without the series that failed. First starts a new
  * count if one is due, and waits until that is at most a second old. Any thread may call. */
-int tsm_sizes_give(struct tsm_sizes *s, enum tsm_sizes_of kind, struct tsm_sink *sink,
+int tsm_sizes_emit(struct tsm_sizes *s, enum tsm_sizes_of kind, struct tsm_sink *sink,
                    struct tsm_err *err);
 
 #endif

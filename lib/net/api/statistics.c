@@ -50,7 +50,7 @@ static int give_all(const struct tsm_api *api, struct tsm_str module, bool sizes
         rc = give_queries(s->tasks, module, sink, err);
     if (rc == TSM_OK && sizes && api->sizes &&
         (!module.n || tsm_str_eq(module, TSM_STR("database"))))
-        rc = tsm_sizes_give(api->sizes, TSM_SIZES_OF_DATABASES, sink, err);
+        rc = tsm_sizes_emit(api->sizes, TSM_SIZES_OF_DATABASES, sink, err);
     return rc;
 }
 
@@ -133,7 +133,7 @@ int tsm_api_vars_text(const struct tsm_api *api, bool sizes, struct tsm_buf *out
     tsm_buf_puts(out, "\"cmdline\": [\"tsm-raftd\"]");
     int rc = give_all(api, TSM_STR(""), sizes, &members.sink, err);
     if (rc == TSM_OK && sizes && api->sizes)
-        rc = tsm_sizes_give(api->sizes, TSM_SIZES_OF_SHARDS, &members.sink, err);
+        rc = tsm_sizes_emit(api->sizes, TSM_SIZES_OF_SHARDS, &members.sink, err);
     tsm_buf_puts(out, "\n}\n");
     return rc;
 }

@@ -452,7 +452,7 @@ static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client
     tsm_buf_release(&own_token);
     tsm_account_enter(account);
     *again = (rc == TSM_EBUSY || (rc == TSM_EUNKNOWN && !r->once)) && !taking.taken &&
-             a->head.reason != TSM_REASON_UNSETTLED;
+             a->head.reason != TSM_REASON_TYPE_PENDING;
     return rc;
 }
 

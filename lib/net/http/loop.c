@@ -55,7 +55,7 @@ static int settle(struct tsm_loop *loop, int most)
 {
     MHD_UNSIGNED_LONG_LONG due;
     int64_t now = tsm_monotonic();
-    int64_t handshake = tsm_handshakes_rest(&loop->handshakes, now);
+    int64_t handshake = tsm_handshakes_suspend(&loop->handshakes, now);
     int64_t trim = tsm_idle_trim(&loop->idle, now);
     int64_t left = (handshake < trim ? handshake : trim) - now;
     if (left / TSM_MSEC < most)

@@ -26,7 +26,7 @@ static void lose(void *ctx, uint64_t n, bool rejected, const char *why)
     tsm_collector_count(ctx, rejected ? TSM_TROUBLE_REJECTED : TSM_TROUBLE_FAILED, n, why);
 }
 
-void tsm_collector_tell(struct tsm_collector *c, bool at_end)
+void tsm_collector_log_errors(struct tsm_collector *c, bool at_end)
 {
     static const char *const what[TSM_TROUBLE_KINDS] = {"points rejected", "points lost",
                                                         "datagrams dropped", "waits"};

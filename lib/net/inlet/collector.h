@@ -61,6 +61,6 @@ size_t tsm_collector_bytes(struct tsm_collector *c); /* returns the size of the 
 void tsm_collector_count(struct tsm_collector *c, enum tsm_trouble_kind kind, uint64_t n,
                          const char *why);
 /* Logs new errors, at most one line a minute for each kind. at_end lifts that rate limit. */
-void tsm_collector_tell(struct tsm_collector *c, bool at_end);
+void tsm_collector_log_errors(struct tsm_collector *c, bool at_end);
 
 #endif

@@ -130,7 +130,7 @@ void tsm_listeners_stop(struct tsm_listeners *l)
     }
     for (size_t i = 0; i < n; i++) {
         tsm_job_stop(&l->all[i].writer);
-        tsm_collector_tell(&l->all[i], true);
+        tsm_collector_log_errors(&l->all[i], true);
     }
 }
 

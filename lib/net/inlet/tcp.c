@@ -61,7 +61,7 @@ static ssize_t receive(struct tsm_collector *c, struct connection *k)
     char bytes[READ_BYTES];
     while (tsm_collector_bytes(c) >= TSM_COLLECTOR_BYTES) {
         tsm_sleep(TSM_COLLECTOR_PAUSE_MS * TSM_MSEC, NULL);
-        tsm_collector_tell(c, false);
+        tsm_collector_log_errors(c, false);
     }
     ssize_t n = recv(k->fd, bytes, sizeof bytes, MSG_DONTWAIT);
     if (n <= 0)
@@ -189,7 +189,7 @@ static void *run_receiver(void *arg)
     struct receiver r = {.c = arg};
     while (!atomic_load(&r.c->closing)) {
         serve(&r, TSM_COLLECTOR_POLL_MS);
-        tsm_collector_tell(r.c, false);
+        tsm_collector_log_errors(r.c, false);
     }
     finish(&r);
     tsm_free(r.all);

@@ -87,7 +87,7 @@ static void *run_receiver(void *arg)
             continue;
         due = tsm_monotonic() + TSM_COLLECTOR_POLL_MS * TSM_MSEC;
         count_drops(c, &drops);
-        tsm_collector_tell(c, false);
+        tsm_collector_log_errors(c, false);
     }
     for (unsigned i = 0; i < n; i++) /* what the kernel has */
         receive(c, ready[i].fd, TSM_COLLECTOR_BYTES + (size_t)2 * BUFFER * (i + 1), UINT_MAX);

@@ -91,7 +91,7 @@ static struct tsm_str unmarked_name(const struct tsm_expr *term)
 static bool is_wide(struct planner *k, const struct tsm_expr *term)
 {
     (void)k;
-    return unmarked_name(term).p && tsm_delete_is_wide(term);
+    return unmarked_name(term).p && tsm_delete_matches_all(term);
 }
 
 static bool note_fragile(struct planner *k, const struct tsm_expr *term)

@@ -27,7 +27,7 @@ bool tsm_delete_is_name(const struct tsm_expr *e)
            !tsm_str_eq(e->u.var.name, TSM_STR("_name"));
 }
 
-bool tsm_delete_is_wide(const struct tsm_expr *term)
+bool tsm_delete_matches_all(const struct tsm_expr *term)
 {
     static const struct tsm_listed_series bare;
     bool rows;
@@ -162,7 +162,7 @@ static bool widens(struct search *s, const struct side *side)
         return false;
     if (tsm_delete_is_name(side->other))
         return side->term->u.binary.op != TSM_TOK_EQ;
-    return tsm_delete_is_wide(tsm_reduce(&s->arena, side->term, NULL));
+    return tsm_delete_matches_all(tsm_reduce(&s->arena, side->term, NULL));
 }
 
 static int check_side(struct search *s, const struct side *side)

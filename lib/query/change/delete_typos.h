@@ -22,7 +22,7 @@ struct tsm_typo_schema {
 /* Returns true if e names a field or a tag. */
 bool tsm_delete_is_name(const struct tsm_expr *e);
 /* Returns true if a constant-folded comparison holds when all names in it are empty tags. */
-bool tsm_delete_is_wide(const struct tsm_expr *term);
+bool tsm_delete_matches_all(const struct tsm_expr *term);
 
 /* Returns false if tsm_delete_check_typos() would accept the condition with any schema. */
 bool tsm_delete_may_have_typo(const struct tsm_expr *condition);

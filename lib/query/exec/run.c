@@ -263,7 +263,7 @@ static int repeat_sources(struct tsm_run *r, uint64_t before, struct tsm_err *er
 static int prepare_ranges(struct tsm_run *r, struct tsm_err *err)
 {
     const struct tsm_shape *s = r->shape;
-    uint64_t most = tsm_most_before(r, false);
+    uint64_t most = tsm_max_look_back(r, false);
     for (size_t i = 0; i < r->nsources; i++)
         r->inner[i]->before = most;
     for (size_t c = 0; c < s->ncalls; c++) /* the last point of an interval is never cut short */

@@ -303,13 +303,13 @@ static bool find_end(void *found, const struct tsm_expr *e)
     return true;
 }
 
-/* An aggregate of a whole measurement reads all its shards, so new outlines would only cost. */
+/* An aggregate of a whole measurement reads all its shards, so new digests would only cost. */
 static uint64_t outline_budget(const struct tsm_compiled *c)
 {
     bool skips = !c->ncalls || c->condition || c->stmt->nsources > 1 || c->stmt->sources->regex;
     for (size_t i = 0; i < c->nfields && !skips; i++)
         tsm_expr_walk(c->fields[i].expr, find_end, &skips);
-    return skips ? TSM_OUTLINE_BUDGET : 0;
+    return skips ? TSM_DIGESTS_BUDGET : 0;
 }
 
 /* Neighbouring sources with the same shards share an index. */

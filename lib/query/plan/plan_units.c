@@ -244,7 +244,7 @@ static int choose(struct chooser *k, const struct tsm_unit *had, size_t n)
     struct tsm_plan *p = k->p;
     size_t first = p->nunits;
     k->name = had->name;
-    tsm_shard_index_turn(k->index, k->name);
+    tsm_shard_index_seek(k->index, k->name);
     for (size_t i = 0, at = 0; i < k->index->n; i++) {
         k->slots[i].kept = false;
         k->slots[i].made = at < n && had[at].shard == k->index->shards[i];

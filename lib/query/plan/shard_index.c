@@ -85,7 +85,7 @@ void tsm_shard_index_release(struct tsm_shard_index *x)
 
 /* ---- a measurement --------------------------------------------------------------------------- */
 
-void tsm_shard_index_turn(struct tsm_shard_index *x, struct tsm_str name)
+void tsm_shard_index_seek(struct tsm_shard_index *x, struct tsm_str name)
 {
     for (struct tsm_shard_kind *k = x->kinds; k < x->kinds + x->nkinds; k++)
         k->current = k->digests ? tsm_series_digests_find(k->digests, name, &k->hint) : NULL;
@@ -100,7 +100,7 @@ void tsm_shard_index_cover(struct tsm_shard_index *x, struct tsm_str name)
 {
     struct tsm_digest_set seen = {0};
     if (++x->covered == MANY_MEASUREMENTS && x->n && !x->shards[0]->table)
-        find_kinds(x, TSM_OUTLINE_BUDGET);
+        find_kinds(x, TSM_DIGESTS_BUDGET);
     x->cover = x->shards + 2 * x->n; /* the second half of the array, filled from its end */
     x->ncover = 0;
     for (struct tsm_shard_kind *k = x->kinds; k < x->kinds + x->nkinds; k++) {

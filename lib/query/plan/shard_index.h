@@ -32,7 +32,7 @@ int tsm_shard_index_names(struct tsm_shard_index *x, struct tsm_query_control *c
                           struct tsm_arena *a, struct tsm_name_set *names, struct tsm_err *err);
 
 /* Selects the measurement for tsm_shard_index_at(). Calls in ascending name order are fastest. */
-void tsm_shard_index_turn(struct tsm_shard_index *x, struct tsm_str name);
+void tsm_shard_index_seek(struct tsm_shard_index *x, struct tsm_str name);
 /* Returns shard i's digest of the selected measurement, or NULL if the shard has none. */
 const struct tsm_series_digest *tsm_shard_index_at(const struct tsm_shard_index *x, size_t i);
 

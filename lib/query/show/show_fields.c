@@ -70,7 +70,7 @@ int tsm_show_field_keys(struct tsm_shower *s)
     if (rc == TSM_OK)
         rc = tsm_shower_source_shards(s);
     if (rc == TSM_OK) {
-        tsm_shard_index_init(&s->index, s->shards, s->nshards, TSM_OUTLINE_BUDGET);
+        tsm_shard_index_init(&s->index, s->shards, s->nshards, TSM_DIGESTS_BUDGET);
         rc = tsm_catalogue_names(&s->index, s->q->opt->control, &s->arena, &names, s->err);
     }
     struct tsm_show_rows *out = tsm_show_rows_new(s->sink, "fieldKey", "fieldType");

@@ -171,7 +171,7 @@ int tsm_shower_names(struct tsm_shower *s, struct tsm_str_list *names)
     int rc = find_indexed(s, &shards, &n);
     if (rc != TSM_OK)
         return rc;
-    tsm_shard_index_init(&s->index, shards, n, TSM_OUTLINE_BUDGET);
+    tsm_shard_index_init(&s->index, shards, n, TSM_DIGESTS_BUDGET);
     tsm_free(shards);
     return tsm_catalogue_names(&s->index, s->q->opt->control, &s->arena, names, s->err);
 }

@@ -77,7 +77,7 @@ static int check_space(const struct job *j, struct tsm_err *err)
 {
     const struct tsm_fs *fs = j->run->fs;
     uint64_t room, total;
-    int s = tsm_fs_room(fs, j->run->dir, &room, &total);
+    int s = tsm_fs_free_space(fs, j->run->dir, &room, &total);
     if (s < 0)
         return tsm_err_sys(err, -s, "room on the disk of %s", j->run->dir);
     uint64_t reserve = tsm_reserve_bytes(j->run->reserve, total);

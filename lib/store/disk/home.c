@@ -51,7 +51,7 @@ bool tsm_home_is_ours(const char *dir)
 
 const char *tsm_home_of(const char *folder, enum tsm_home_part part, struct tsm_arena *a)
 {
-    const char *way = line_of(join(folder, TSM_HOME_NOTE, a), a);
+    const char *way = line_of(join(folder, TSM_HOME_MARKER, a), a);
     if (!*way && part != TSM_HOME_META)
         return NULL;
     const char *home = join(folder, *way ? way : TSM_HOME_INNER, a);
@@ -90,10 +90,10 @@ const char *tsm_home_follow(const char *dir, struct tsm_arena *a)
     return home && !tsm_place_is_same(home, dir) ? home : dir;
 }
 
-bool tsm_home_has_note(const char *folder)
+bool tsm_home_has_marker(const char *folder)
 {
     struct tsm_arena a = {0};
-    bool has = access(join(folder, TSM_HOME_NOTE, &a), F_OK) == 0;
+    bool has = access(join(folder, TSM_HOME_MARKER, &a), F_OK) == 0;
     tsm_arena_release(&a);
     return has;
 }
@@ -101,7 +101,7 @@ bool tsm_home_has_note(const char *folder)
 const char *tsm_home_disk(const char *dir, enum tsm_home_part part, struct tsm_arena *a)
 {
     const char *folder = join(dir, tsm_home_part_name(part), a);
-    return tsm_home_has_note(folder) ? folder : dir;
+    return tsm_home_has_marker(folder) ? folder : dir;
 }
 
 static bool leads_nowhere(const char *path)
@@ -112,7 +112,7 @@ static bool leads_nowhere(const char *path)
 
 int tsm_home_check(const char *dir, struct tsm_err *err)
 {
-    if (tsm_home_has_note(dir))
+    if (tsm_home_has_marker(dir))
         return tsm_err_set(
             err, TSM_EEXISTS,
             "%s: is a meta, data or wal folder whose data directory is not visible here", dir);
@@ -125,11 +125,11 @@ int tsm_home_check(const char *dir, struct tsm_err *err)
         if (home && !tsm_place_is_same(home, dir))
             rc = tsm_err_set(err, TSM_EEXISTS, "%s: belongs to the data directory %s", folder,
                              home);
-        else if (!home && tsm_lock_is_held(&tsm_fs_posix, join(folder, TSM_HOME_NOTE, &a), text))
+        else if (!home && tsm_lock_is_held(&tsm_fs_posix, join(folder, TSM_HOME_MARKER, &a), text))
             rc = tsm_err_set(err, TSM_ELOCKED,
                              "%s: in use by a tsm-raftd whose data directory is not visible here",
                              folder);
-        else if (leads_nowhere(folder) && tsm_home_has_note(join(dir, "meta", &a)))
+        else if (leads_nowhere(folder) && tsm_home_has_marker(join(dir, "meta", &a)))
             rc = tsm_err_set(
                 err, TSM_ENOTFOUND,
                 "%s: leads nowhere: mount the folder, or start tsm-raftd with --%s-dir", folder,

@@ -12,8 +12,8 @@
 #include "base/arena.h"
 #include "sys/fs.h"
 
-#define TSM_HOME_NOTE ".tsmkit-home" /* the marker file, also named in tsm_fs_is_foreign() */
-#define TSM_HOME_INNER "tsmkit"      /* the name of a data directory that lies inside meta */
+#define TSM_HOME_MARKER ".tsmkit-home" /* the marker file, also named in tsm_fs_is_foreign() */
+#define TSM_HOME_INNER "tsmkit"        /* the name of a data directory that lies inside meta */
 
 enum tsm_home_part { TSM_HOME_META, TSM_HOME_DATA, TSM_HOME_WAL, TSM_HOME_PARTS };
 const char *tsm_home_part_name(enum tsm_home_part part);
@@ -29,7 +29,7 @@ const char *tsm_home_of(const char *folder, enum tsm_home_part part, struct tsm_
 const char *tsm_home_above(const char *path, const char **way, struct tsm_arena *a);
 /* Returns the data directory if dir is its meta, data or wal folder or their parent, else dir. */
 const char *tsm_home_follow(const char *dir, struct tsm_arena *a);
-bool tsm_home_has_note(const char *folder);
+bool tsm_home_has_marker(const char *folder);
 /* Returns a path on the disk that stores `part`: its folder if it has a marker file, else dir. */
 const char *tsm_home_disk(const char *dir, enum tsm_home_part part, struct tsm_arena *a);
 /* Fails if dir or one of its folders belongs to another data directory, or a link is dangling. */

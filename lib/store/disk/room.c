@@ -43,11 +43,11 @@ uint64_t tsm_reserve_bytes(struct tsm_reserve r, uint64_t total)
 static const char *fullest(const struct tsm_fs *fs, const char *dir, uint64_t *room,
                            uint64_t *total, struct tsm_arena *a)
 {
-    const char *found = tsm_fs_room(fs, dir, room, total) == 0 ? dir : NULL;
+    const char *found = tsm_fs_free_space(fs, dir, room, total) == 0 ? dir : NULL;
     for (enum tsm_home_part part = 0; part < TSM_HOME_PARTS && found; part++) {
         const char *disk = tsm_home_disk(dir, part, a);
         uint64_t left, size;
-        if (disk == dir || tsm_fs_room(fs, disk, &left, &size) != 0 || !size)
+        if (disk == dir || tsm_fs_free_space(fs, disk, &left, &size) != 0 || !size)
             continue;
         *total = *total && *total < size ? *total : size;
         if (left < *room) {

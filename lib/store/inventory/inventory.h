@@ -140,7 +140,7 @@ struct tsm_inventory_verdict {
     uint64_t id, version;
     char *lack; /* why the shard is incomplete or cannot be checked, or NULL; the caller frees it */
 };
-struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_fs *fs, const char *folder);
+struct tsm_inventory_verdict tsm_inventory_verdict_of(const struct tsm_fs *fs, const char *folder);
 /* Reads a whole file that a check has found intact, and sets its state by the digest. A file that
  * an edit has replaced meanwhile counts as intact. Returns tsm_inventory_fault(). */
 int tsm_inventory_read_file(struct tsm_inventory *v, struct tsm_listed_file *f,
@@ -231,15 +231,16 @@ bool tsm_inventory_needs_recovery(struct tsm_inventory *v);
 /* Returns true if the check of v found all digests known, and no unrecorded change of a file. */
 bool tsm_inventory_is_exact(struct tsm_inventory *v);
 /* Reads an adopted file of v, and records its digest. Takes the shard's delete.lock. */
-int tsm_inventory_learn(struct tsm_inventory *v, const struct tsm_listed_file *f,
-                        const char *holder, struct tsm_err *err);
+int tsm_inventory_record_digest(struct tsm_inventory *v, const struct tsm_listed_file *f,
+                                const char *holder, struct tsm_err *err);
 /* Rewrites a journal that has grown long, if the lock is free. No flush may run in the shard. */
 int tsm_inventory_shorten(const struct tsm_fs *fs, const char *folder, struct tsm_err *err);
 
 /* Detects files that were lost together with their journal lines. `files` is an earlier list of the
  * shard's files. The lost ones get TSM_LISTED_MISSING, and are listed again unless dry_run. */
-int tsm_inventory_recall(const struct tsm_fs *fs, const char *folder, struct tsm_listed_file *files,
-                         size_t n, bool dry_run, struct tsm_err *err);
+int tsm_inventory_find_lost(const struct tsm_fs *fs, const char *folder,
+                            struct tsm_listed_file *files, size_t n, bool dry_run,
+                            struct tsm_err *err);
 
 /* These read and write the marker DIR/raft/replicated, which shows that the node has peers. Its
  * files then belong to the group, so external changes are never adopted. */

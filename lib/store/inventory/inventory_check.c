@@ -281,7 +281,7 @@ static bool compare(struct tsm_inventory *v, bool external)
     if (v->replicated && newest > edited)
         read_touched(v, edited);
     if (differs && !v->replicated)
-        adopt(v, external || tsm_inventory_was_visited(v) || tsm_inventory_was_emptied(v),
+        adopt(v, external || tsm_inventory_has_external_change(v) || tsm_inventory_was_emptied(v),
               external);
     return differs;
 }
@@ -322,7 +322,8 @@ int tsm_inventory_read_file(struct tsm_inventory *v, struct tsm_listed_file *f, 
     enum tsm_listed_state state = compare_content(v, f);
     if (state == TSM_LISTED_INTACT)
         return TSM_OK;
-    int rc = tsm_inventory_check_as(v->fs, v->folder, tsm_inventory_was_visited(v), &now, NULL);
+    int rc = tsm_inventory_check_as(v->fs, v->folder, tsm_inventory_has_external_change(v), &now,
+                                    NULL);
     const struct tsm_listed_file *same = tsm_inventory_find(&now, f->name);
     /* The second reading: edits may have removed the file and brought it back. */
     if (rc != TSM_OK || (same && same->digest == f->digest &&
@@ -353,7 +354,7 @@ static void put_forgotten(struct tsm_inventory *then, struct tsm_inventory *v,
 {
     count_damaged(then);
     find_unlisted(then);
-    bool external = tsm_inventory_was_visited(v);
+    bool external = tsm_inventory_has_external_change(v);
     for (size_t i = then->n; i-- > 0;) { /* a data file before its tombstones */
         struct tsm_listed_file *f = &then->files[i];
         const struct tsm_listed_file *data = tsm_inventory_data_file(then, f->name);
@@ -369,8 +370,9 @@ static void put_forgotten(struct tsm_inventory *then, struct tsm_inventory *v,
     }
 }
 
-int tsm_inventory_recall(const struct tsm_fs *fs, const char *folder, struct tsm_listed_file *files,
-                         size_t n, bool dry_run, struct tsm_err *err)
+int tsm_inventory_find_lost(const struct tsm_fs *fs, const char *folder,
+                            struct tsm_listed_file *files, size_t n, bool dry_run,
+                            struct tsm_err *err)
 {
     struct tsm_inventory then, v;
     struct tsm_buf journal = {0}, items = {0};
@@ -467,7 +469,7 @@ static struct tsm_inventory_verdict verify_once(const struct tsm_fs *fs, const c
 }
 
 /* One failed system call must not raise an alarm. */
-struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_fs *fs, const char *folder)
+struct tsm_inventory_verdict tsm_inventory_verdict_of(const struct tsm_fs *fs, const char *folder)
 {
     struct tsm_inventory_verdict verdict = verify_once(fs, folder);
     if (!verdict.lack)

@@ -241,8 +241,9 @@ int tsm_inventory_caught_up(struct tsm_inventory *v, const char *name, struct ts
 
 int tsm_inventory_own_traces(struct tsm_inventory *v, struct tsm_err *err)
 {
-    return tsm_inventory_was_visited(v) ? tsm_inventory_append(v, "delete", TSM_STR(""), true, err)
-                                        : TSM_OK;
+    return tsm_inventory_has_external_change(v)
+               ? tsm_inventory_append(v, "delete", TSM_STR(""), true, err)
+               : TSM_OK;
 }
 
 int tsm_inventory_confirm(struct tsm_inventory *v, struct tsm_err *err)
@@ -361,7 +362,8 @@ static int take_lock(const struct tsm_fs *fs, const char *folder, const char *ho
     char *path = tsm_path_delete_lock(folder);
     *lock = (struct tsm_lock){0};
     int rc = tsm_inventory_load(fs, folder, &v, err);
-    bool external = tsm_inventory_was_visited(&v) && !tsm_inventory_is_replicated(fs, v.dir);
+    bool external = tsm_inventory_has_external_change(&v) &&
+                    !tsm_inventory_is_replicated(fs, v.dir);
     /* A program that has reached the folder by another path counts as an older release. */
     if (v.path)
         holder = tsm_arena_printf(&v.arena, "%s" TSM_LOCK_MARK, holder);
@@ -458,8 +460,8 @@ int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const cha
     return rc == TSM_ELOCKED || rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 
-int tsm_inventory_learn(struct tsm_inventory *v, const struct tsm_listed_file *f,
-                        const char *holder, struct tsm_err *err)
+int tsm_inventory_record_digest(struct tsm_inventory *v, const struct tsm_listed_file *f,
+                                const char *holder, struct tsm_err *err)
 {
     struct tsm_inventory now = {0};
     struct tsm_listed_file read = {.name = f->name};

@@ -27,7 +27,7 @@ void tsm_inventory_put_all(struct tsm_buf *items, const struct tsm_inventory *v)
 /* ---- inventory_traces.c ---- */
 
 /* Returns true if influxd or an older release has worked on the shard since the last edit. */
-bool tsm_inventory_was_visited(struct tsm_inventory *v);
+bool tsm_inventory_has_external_change(struct tsm_inventory *v);
 /* Returns true if the check of v suggests that influxd has deleted the shard's last point: no
  * listed file is intact, and the series file, the only trace left in that case, has changed. */
 bool tsm_inventory_was_emptied(struct tsm_inventory *v);

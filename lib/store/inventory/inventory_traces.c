@@ -133,7 +133,7 @@ static bool is_new(struct tsm_inventory *v, enum tsm_trace trace)
     return now && now != v->traces[trace];
 }
 
-bool tsm_inventory_was_visited(struct tsm_inventory *v)
+bool tsm_inventory_has_external_change(struct tsm_inventory *v)
 {
     for (enum tsm_trace i = 0; v->id && i < TSM_TRACE_SERIES; i++)
         if (is_new(v, i))

@@ -181,7 +181,7 @@ static size_t sift(struct tsm_choice *c, const bool *marks, struct tsm_period pe
     for (size_t i = 0; i < l->nseries; i++) {
         if (marks && !marks[i])
             continue;
-        bool dead = l->periods && !tsm_periods_meet(l->periods[i], period);
+        bool dead = l->periods && !tsm_periods_overlap(l->periods[i], period);
         if (!dead && c->own)
             c->own[n] = l->series[i];
         c->partial |= dead;

@@ -230,7 +230,7 @@ void tsm_period_add_key(struct tsm_period *p, const struct tsm_reader *r, size_t
 
 static bool skips(struct tsm_series_search *s, struct tsm_period p)
 {
-    if (tsm_periods_meet(p, s->period))
+    if (tsm_periods_overlap(p, s->period))
         return false;
     if (p.max < s->period.min)
         s->covered.min = p.max < s->covered.min ? s->covered.min : p.max + 1;
@@ -246,7 +246,7 @@ static bool is_outside_period(const struct tsm_reader *r, struct tsm_key_range x
     struct tsm_period p = TSM_NEVER;
     for (uint32_t key = x.from; key < x.to; key++) {
         tsm_period_add_key(&p, r, key);
-        if (tsm_periods_meet(p, s->period))
+        if (tsm_periods_overlap(p, s->period))
             return false;
     }
     if (kept)

@@ -61,7 +61,7 @@ void tsm_open_files_close(struct tsm_open_files *o)
         return;
     for (size_t i = 0; i < o->nopened; i++)
         close_file(o->opened[i]);
-    tsm_free(o->outline);
+    tsm_free(o->digests);
     tsm_free(o->opened);
     tsm_free(o->files);
     tsm_free(o->places);
@@ -246,7 +246,7 @@ static int open_folder(const struct tsm_fs *fs, const char *dir, const struct ts
             rc = TSM_OK;
         }
         if (rc == TSM_OK) {
-            (*out)->inventory = tsm_inventory_judge(fs, dir);
+            (*out)->inventory = tsm_inventory_verdict_of(fs, dir);
             return TSM_OK;
         }
         tsm_open_files_close(*out);

@@ -35,8 +35,8 @@ struct tsm_open_files {
     struct tsm_inventory_verdict inventory;
     atomic_size_t bytes; /* memory, without what the single files keep for queries */
     /* for store/read/series_digests.c, on any thread: */
-    _Atomic(struct tsm_series_digests *) outline; /* set once, or NULL */
-    atomic_bool outline_wanted, outline_tried;
+    _Atomic(struct tsm_series_digests *) digests; /* set once, or NULL */
+    atomic_bool digests_wanted, digests_tried;
 
     /* for the owner alone: */
     uint64_t stamp; /* of the shard, before it was listed */

@@ -12,7 +12,7 @@ struct tsm_period {
 #define TSM_ALWAYS ((struct tsm_period){INT64_MIN, INT64_MAX})
 #define TSM_NEVER ((struct tsm_period){INT64_MAX, INT64_MIN})
 
-static inline bool tsm_periods_meet(struct tsm_period a, struct tsm_period b)
+static inline bool tsm_periods_overlap(struct tsm_period a, struct tsm_period b)
 {
     return a.min <= b.max && b.min <= a.max;
 }

@@ -236,15 +236,15 @@ const struct tsm_series_digests *tsm_series_digests_kept(const struct tsm_shard 
         return NULL;
     struct tsm_open_files *files = s->table->files;
     /* Files that are asked for again have shown that the cache can keep them. */
-    if (atomic_load(&files->outline_tried) ||
-        !charge(s, atomic_exchange(&files->outline_wanted, true) ? UINT64_MAX : SMALL, budget) ||
-        atomic_exchange(&files->outline_tried, true))
-        return atomic_load(&files->outline);
+    if (atomic_load(&files->digests_tried) ||
+        !charge(s, atomic_exchange(&files->digests_wanted, true) ? UINT64_MAX : SMALL, budget) ||
+        atomic_exchange(&files->digests_tried, true))
+        return atomic_load(&files->digests);
     struct tsm_account *previous = tsm_account_enter(NULL);
     struct tsm_series_digests *o = make(s);
     tsm_account_enter(previous);
     files->bytes += o ? o->bytes : 0;
-    atomic_store(&files->outline, o);
+    atomic_store(&files->digests, o);
     return o;
 }
 

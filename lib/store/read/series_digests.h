@@ -32,7 +32,7 @@ struct tsm_series_digests {
 };
 
 /* One statement may read at most this many keys to compute series digests. */
-enum { TSM_OUTLINE_BUDGET = 1 << 18 };
+enum { TSM_DIGESTS_BUDGET = 1 << 18 };
 
 /* Returns a daemon's cached digests, valid as long as s; thread-safe. Computing them subtracts the
  * keys read from *budget. Returns NULL if the shard has values in memory or in a WAL, too many

@@ -182,7 +182,7 @@ static int check_complete(const struct tsm_fs *fs, const char *path,
 {
     if (!damage || !damage->incomplete || (rc != TSM_OK && rc != TSM_ENOTFOUND))
         return rc;
-    char *lack = tsm_inventory_judge(fs, path).lack;
+    char *lack = tsm_inventory_verdict_of(fs, path).lack;
     int told = lack ? damage->incomplete(damage->ctx, lack, err) : TSM_OK;
     tsm_free(lack);
     return told == TSM_OK ? rc : told;

@@ -119,7 +119,7 @@ void tsm_handshakes_wake(struct tsm_handshakes *s)
     }
 }
 
-int64_t tsm_handshakes_rest(struct tsm_handshakes *s, int64_t now)
+int64_t tsm_handshakes_suspend(struct tsm_handshakes *s, int64_t now)
 {
     struct tsm_handshake *h;
     while ((h = TAILQ_FIRST(&s->awake))) {

@@ -42,6 +42,6 @@ void tsm_handshake_end(struct tsm_handshakes *s, struct tsm_handshake *h);
 void tsm_handshakes_wake(struct tsm_handshakes *s);
 /* Suspends unfinished handshakes, and aborts one that has timed out. Call it after MHD_run().
  * Returns the time at which the loop must run again, or INT64_MAX. */
-int64_t tsm_handshakes_rest(struct tsm_handshakes *s, int64_t now);
+int64_t tsm_handshakes_suspend(struct tsm_handshakes *s, int64_t now);
 
 #endif

@@ -92,8 +92,8 @@ static inline bool tsm_agg_is_distinct(const struct tsm_agg_call *c)
 {
     return c->fn == TSM_FN_DISTINCT || c->call->count_distinct;
 }
-/* Whether values can be dropped before their interval is complete (sieve.h). */
-static inline bool tsm_agg_sifts(const struct tsm_agg_call *c)
+/* Whether values can be dropped before their interval is complete (top_k.h). */
+static inline bool tsm_agg_prunes_top_k(const struct tsm_agg_call *c)
 {
     return c->fn == TSM_FN_TOP || c->fn == TSM_FN_BOTTOM || tsm_agg_is_distinct(c);
 }

@@ -85,7 +85,7 @@ static void choose_values(struct tsm_agg *a, struct tsm_agg_call *k)
     }
     k->ordered = k->fn == TSM_FN_MODE || k->fn == TSM_FN_RAW || (best && !k->best) ||
                  (k->fn == TSM_FN_PERCENTILE && (k->visible || k->placed));
-    k->timed = k->ordered || interval || tsm_agg_sifts(k) || k->fn == TSM_FN_STDDEV;
+    k->timed = k->ordered || interval || tsm_agg_prunes_top_k(k) || k->fn == TSM_FN_STDDEV;
 }
 
 /* influxd gives the groups of a subquery interval by interval. In each interval, their points are
@@ -187,7 +187,7 @@ void tsm_agg_begin_thread(struct tsm_agg *a, unsigned thread)
 bool tsm_agg_can_slice(const struct tsm_run *r, const struct tsm_agg_call *c)
 {
     return c->method == TSM_AGG_VALUES && !r->formulas &&
-           (r->c->interval || c->fn == TSM_FN_RAW || tsm_agg_sifts(c));
+           (r->c->interval || c->fn == TSM_FN_RAW || tsm_agg_prunes_top_k(c));
 }
 
 size_t tsm_agg_reduction_bytes(const struct tsm_agg_call *c)

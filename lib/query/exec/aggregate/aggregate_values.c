@@ -549,7 +549,7 @@ static void order_values(struct values *g)
     } else if (c->ordered) {
         order_merged(g);
     } else if (g->k->r->c->interval || c->fn == TSM_FN_STDDEV) {
-        if (c->fn == TSM_FN_STDDEV || tsm_agg_sifts(c) || !order_by_interval(g))
+        if (c->fn == TSM_FN_STDDEV || tsm_agg_prunes_top_k(c) || !order_by_interval(g))
             tsm_merge_ranked(g->in, g->nparts, g->k->descending, g->order, g->k->r->plan->control);
     } else {
         size_t at = 0;
@@ -667,7 +667,7 @@ static size_t choose_deciding(const struct values *g, struct tsm_value_item *a, 
 bool tsm_agg_few_decide(const struct tsm_agg_reducer *k)
 {
     enum tsm_function fn = k->c->fn;
-    if (tsm_agg_sifts(k->c))
+    if (tsm_agg_prunes_top_k(k->c))
         return true;
     return k->r->whole && (fn == TSM_FN_PERCENTILE || fn == TSM_FN_MEDIAN || fn == TSM_FN_MODE);
 }
@@ -678,8 +678,8 @@ void tsm_agg_keep_deciding(struct tsm_agg_reducer *k, struct tsm_agg_state *s,
     struct tsm_agg_part all = {.t = s->t, .v = s->v, .n = s->n};
     struct values g = {.k = k, .parts = &all};
     size_t kept = 0;
-    if (tsm_agg_sifts(k->c)) {
-        tsm_free(tsm_agg_sift(k, s, origins));
+    if (tsm_agg_prunes_top_k(k->c)) {
+        tsm_free(tsm_agg_top_k_prune(k, s, origins));
         return;
     }
     struct tsm_value_item *a = tsm_realloc_array(NULL, s->n + 1, sizeof *a);

@@ -18,7 +18,7 @@ enum {
 
 static bool is_ranked(const struct tsm_agg_call *c)
 {
-    return c->method == TSM_AGG_VALUES && !tsm_agg_sifts(c) &&
+    return c->method == TSM_AGG_VALUES && !tsm_agg_prunes_top_k(c) &&
            (c->fn == TSM_FN_PERCENTILE || c->fn == TSM_FN_MEDIAN);
 }
 

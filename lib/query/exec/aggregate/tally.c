@@ -131,9 +131,9 @@ void tsm_agg_tally_sift(struct tsm_agg_tally *t)
     struct tsm_agg_state *s = &t->values;
     struct tsm_agg_beside beside = {0};
     struct tsm_arena text = {0};
-    if (!tsm_agg_sifts(t->reducer.c) || s->n < 2 * t->sifted + LEAST)
+    if (!tsm_agg_prunes_top_k(t->reducer.c) || s->n < 2 * t->sifted + LEAST)
         return;
-    size_t had = s->n, *rows = tsm_agg_sift(&t->reducer, s, t->origins);
+    size_t had = s->n, *rows = tsm_agg_top_k_prune(&t->reducer, s, t->origins);
     t->scanned = t->sifted = s->n;
     if (!rows && s->n > had / 4 * 3) /* a copy of the strings would take more than it frees */
         return;

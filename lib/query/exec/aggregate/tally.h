@@ -47,7 +47,7 @@ int tsm_agg_tally_end(struct tsm_agg_tally *t, struct tsm_err *err);
 size_t tsm_agg_tally_finished(struct tsm_agg_tally *t);
 /* Drops the first n values: the finished ones, or all. */
 void tsm_agg_tally_drop(struct tsm_agg_tally *t, size_t n);
-/* Now and then drops values that the unfinished interval does not need (sieve.h). */
+/* Now and then drops values that the unfinished interval does not need (top_k.h). */
 void tsm_agg_tally_sift(struct tsm_agg_tally *t);
 
 /* The memory that the tally holds, and needs to finish its values. */

@@ -143,8 +143,8 @@ static void gather(void *array, size_t size, const size_t *rows, size_t n)
     tsm_free(copy);
 }
 
-size_t *tsm_agg_sift(const struct tsm_agg_reducer *k, struct tsm_agg_state *s,
-                     struct tsm_agg_origin *origins)
+size_t *tsm_agg_top_k_prune(const struct tsm_agg_reducer *k, struct tsm_agg_state *s,
+                            struct tsm_agg_origin *origins)
 {
     size_t *rows = tsm_agg_is_distinct(k->c) ? NULL
                                              : tsm_realloc_array(NULL, s->n + 1, sizeof *rows);

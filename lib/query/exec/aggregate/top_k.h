@@ -27,11 +27,11 @@ void tsm_agg_top_k_close(struct tsm_agg_top_k *s, const struct tsm_agg_call *c,
 void tsm_agg_top_k_release(struct tsm_agg_top_k *s);
 
 /* Removes the values from s that cannot affect the call's result, whatever is appended later. The
- * call must satisfy tsm_agg_sifts(). Within an interval the values lose their time order. origins
+ * call must satisfy tsm_agg_prunes_top_k(). Within an interval the values lose their time order. origins
  * is NULL or has one element per value, and is compacted likewise.
  *
  * Returns the old index of each kept value, in an array to be freed, or NULL for distinct(). */
-size_t *tsm_agg_sift(const struct tsm_agg_reducer *k, struct tsm_agg_state *s,
-                     struct tsm_agg_origin *origins);
+size_t *tsm_agg_top_k_prune(const struct tsm_agg_reducer *k, struct tsm_agg_state *s,
+                            struct tsm_agg_origin *origins);
 
 #endif

@@ -39,7 +39,7 @@ static int compare_rows(const void *x, const void *y, void *run)
     return c ? c : (a->t > b->t) - (a->t < b->t);
 }
 
-int tsm_meter_rows_give(struct tsm_meter_rows *k, struct tsm_err *err)
+int tsm_meter_rows_flush(struct tsm_meter_rows *k, struct tsm_err *err)
 {
     const struct tsm_table_series *all = k->r->series.all;
     size_t ncolumns = k->r->plan->nfields + k->r->plan->ntags;
@@ -162,7 +162,7 @@ static int end(struct tsm_operator *o, struct tsm_err *err)
         code = code ? code : tsm_meter_add_ends(&k->worker, &s->track, s->first, s->last, err);
         code = code ? code : tsm_meter_rows_add(&k->out, &s->track, i, err);
     }
-    code = code ? code : tsm_meter_rows_give(&k->out, err);
+    code = code ? code : tsm_meter_rows_flush(&k->out, err);
     return code ? code : k->out.next->end(k->out.next, err);
 }
 

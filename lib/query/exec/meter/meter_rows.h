@@ -19,7 +19,7 @@ struct tsm_meter_rows {
 int tsm_meter_rows_add(struct tsm_meter_rows *k, struct tsm_meter_track *track, uint32_t series,
                        struct tsm_err *err);
 /* Passes the buffered rows to k->next in result order, and empties the buffer. */
-int tsm_meter_rows_give(struct tsm_meter_rows *k, struct tsm_err *err);
+int tsm_meter_rows_flush(struct tsm_meter_rows *k, struct tsm_err *err);
 void tsm_meter_rows_release(struct tsm_meter_rows *k);
 
 /* Creates the operator that computes a meter function from the rows of subqueries. */

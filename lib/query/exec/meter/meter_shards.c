@@ -208,7 +208,7 @@ static int join_stretch(struct scan *k, struct stretch *s, struct tsm_err *err)
         if (!code)
             code = tsm_meter_rows_add(&k->out, &all->track, p->unit->numbers[p->series], err);
     }
-    return !code && s->ends_group ? tsm_meter_rows_give(&k->out, err) : code;
+    return !code && s->ends_group ? tsm_meter_rows_flush(&k->out, err) : code;
 }
 
 static int emit(void *ctx, size_t task, void *slot, struct tsm_err *err)

@@ -6,7 +6,7 @@
 #include "query/exec/window.h"
 #include "base/banned.h"
 
-uint64_t tsm_most_before(const struct tsm_run *r, bool intervals)
+uint64_t tsm_max_look_back(const struct tsm_run *r, bool intervals)
 {
     uint64_t most = 0;
     for (size_t i = 0; i < r->shape->ncalls; i++) {
@@ -44,7 +44,7 @@ static void extend(struct tsm_run *r)
         if (!b)
             continue;
         bool all = b->before == TSM_ALL_BEFORE;
-        __int128 reach = tsm_compiled_reach(r->c, all ? tsm_most_before(r, true) : b->before);
+        __int128 reach = tsm_compiled_reach(r->c, all ? tsm_max_look_back(r, true) : b->before);
         if (!r->c->descending)
             b->c->tmin = reach < b->c->own_tmin ? b->c->own_tmin : (int64_t)reach;
         else

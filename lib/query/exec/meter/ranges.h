@@ -11,6 +11,6 @@ int tsm_ranges_set(struct tsm_run *r, tsm_select_fn *select, struct tsm_err *err
 
 /* Returns the largest number of intervals or points that a call of r needs before the range. If
  * `intervals` is set, the unbounded look-back of fill(carry) is ignored. */
-uint64_t tsm_most_before(const struct tsm_run *r, bool intervals);
+uint64_t tsm_max_look_back(const struct tsm_run *r, bool intervals);
 
 #endif

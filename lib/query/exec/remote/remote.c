@@ -246,7 +246,7 @@ static int ask(const struct tsm_select_source *s, struct tsm_run *r, enum tsm_qu
     tsm_question_write(&question, kind, r);
     int code = remote->ask(remote->ctx, tsm_buf_view(&question), &k.sink, err);
     bool unread = code == TSM_ECORRUPT &&
-                  tsm_reason_of(TSM_STR(""), 0, tsm_str_of(err->msg)) == TSM_REASON_BAD_QUESTION;
+                  tsm_reason_of(TSM_STR(""), 0, tsm_str_of(err->msg)) == TSM_REASON_BAD_REQUEST;
     if (unread && r->formulas)
         code = tsm_needs_rows(err);
     else if (unread && (tsm_question_is_strict(r) || tsm_expr_newer_extension(r->shape->condition)))

@@ -20,7 +20,7 @@ static inline size_t next_value(const struct tsm_sparse_input *in, size_t i, siz
     return found ? (size_t)(found - nulls) : in->to;
 }
 
-bool tsm_sparse_rows_pay(struct tsm_sparse_input in, size_t fields, bool tight)
+bool tsm_sparse_rows_are_cheaper(struct tsm_sparse_input in, size_t fields, bool tight)
 {
     size_t values = 0, rows = in.to - in.from;
     if (fields < LEAST_FIELDS || (tight && rows < LEAST_ROWS))

@@ -29,7 +29,7 @@ struct tsm_sparse_input { /* rows [from, to) of the wanted columns */
 
 /* Returns true if the input, with `fields` wanted fields, is much cheaper as sparse rows. If memory
  * is `tight`, fewer than four rows never are: the smallest time slice must fit as columns do. */
-bool tsm_sparse_rows_pay(struct tsm_sparse_input in, size_t fields, bool tight);
+bool tsm_sparse_rows_are_cheaper(struct tsm_sparse_input in, size_t fields, bool tight);
 void tsm_sparse_rows_add(struct tsm_sparse_rows *s, struct tsm_sparse_input in);
 /* Sets *value to a string field of a row. Returns false if the row lacks the field. */
 bool tsm_sparse_rows_string(const struct tsm_sparse_rows *s, size_t row, size_t field,

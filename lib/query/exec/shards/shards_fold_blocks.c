@@ -42,7 +42,7 @@ struct worker {
     /* the call whose values are being read; others may read the same values */
     uint32_t first;
     bool by_table;                /* the borders of the wave filter these values */
-    struct tsm_agg_top_k *sieves; /* per call */
+    struct tsm_agg_top_k *top_ks; /* per call */
     size_t series;                /* its number in the wave */
     unsigned thread;
     size_t contests, outdone; /* keys of the task: see is_outdone() */
@@ -206,33 +206,33 @@ static int add_sifted(struct worker *k, size_t call, const int64_t *t, const cha
 {
     const struct tsm_compiled *q = k->w->a->r->c;
     const struct tsm_agg_call *c = &k->w->a->calls[call];
-    struct tsm_agg_top_k *sieve = &k->sieves[call];
+    struct tsm_agg_top_k *top_k = &k->top_ks[call];
     struct tsm_agg_state *s = &k->task->states[call];
     size_t cap = s->cap, text = k->task->text.bytes;
     for (size_t i = 0, end; i < n; i = end) {
-        if (sieve->open && t[i] >= sieve->end)
-            tsm_agg_top_k_close(sieve, c, s);
-        if (!sieve->open)
-            sieve->end = tsm_window_at(q, t[i]).end;
-        end = sieve->end == INT64_MAX ? n : run_end(t, i, n, sieve->end);
-        tsm_agg_top_k_add(sieve, c, q->descending, t + i, v + i * tsm_value_size(c->type), end - i,
+        if (top_k->open && t[i] >= top_k->end)
+            tsm_agg_top_k_close(top_k, c, s);
+        if (!top_k->open)
+            top_k->end = tsm_window_at(q, t[i]).end;
+        end = top_k->end == INT64_MAX ? n : run_end(t, i, n, top_k->end);
+        tsm_agg_top_k_add(top_k, c, q->descending, t + i, v + i * tsm_value_size(c->type), end - i,
                           s, &k->task->text);
     }
     int code = account_growth(k, call, cap);
     return code || k->task->text.bytes == text ? code : account(k, k->task->text.bytes - text);
 }
 
-/* After a series. Without intervals, the series of a member share a sieve, unless the answer shows
+/* After a series. Without intervals, the series of a member share a top k, unless the answer shows
  * which one a point is from. last: the task has no further series of the member. */
 static int close_sieves(struct worker *k, bool last)
 {
     const struct tsm_agg *a = k->w->a;
     int code = TSM_OK;
     for (size_t c = 0; c < a->ncalls && !code; c++) {
-        if (!k->sieves[c].open || !(last || a->r->c->interval || a->calls[c].entered))
+        if (!k->top_ks[c].open || !(last || a->r->c->interval || a->calls[c].entered))
             continue;
         size_t cap = k->task->states[c].cap;
-        tsm_agg_top_k_close(&k->sieves[c], &a->calls[c], &k->task->states[c]);
+        tsm_agg_top_k_close(&k->top_ks[c], &a->calls[c], &k->task->states[c]);
         code = account_growth(k, c, cap);
     }
     return code;
@@ -330,8 +330,8 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
     int code = TSM_OK;
     (void)err;                     /* it is k->err */
     if (a->calls[k->first].best) { /* top() and bottom() only need blocks with better points */
-        const struct tsm_agg_top_k *sieve = &k->sieves[k->first];
-        *taken = tmax < sieve->end && tsm_agg_best_beats(&sieve->best, tmin, s);
+        const struct tsm_agg_top_k *top_k = &k->top_ks[k->first];
+        *taken = tmax < top_k->end && tsm_agg_best_beats(&top_k->best, tmin, s);
         return TSM_OK;
     }
     *taken = is_summary_enough(ctx, tmin, tmax, s);
@@ -706,7 +706,7 @@ static void note_parts(struct worker *k, size_t series)
     for (size_t c = 0, at = series * a->ncalls; c < a->ncalls; c++, at++) {
         struct tsm_agg_state *s = &k->task->states[c];
         k->task->ends[at] = s->n;
-        if (!s->values || !s->timed || k->w->uncut || tsm_agg_sifts(&a->calls[c]))
+        if (!s->values || !s->timed || k->w->uncut || tsm_agg_prunes_top_k(&a->calls[c]))
             continue;
         if (!k->task->times)
             k->task->times = tsm_calloc(k->w->per * a->ncalls, sizeof *k->task->times);
@@ -736,7 +736,7 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
                        .calculator = a->calculators[thread],
                        .err = err};
     k.starts = tsm_calloc(a->ncalls, sizeof *k.starts);
-    k.sieves = tsm_calloc(a->ncalls, sizeof *k.sieves);
+    k.top_ks = tsm_calloc(a->ncalls, sizeof *k.top_ks);
     int code = make_dense(&k, 0);
     for (size_t i = from; i < to && !code; i++) {
         while (i >= w->members[m].base + w->members[m].n) {
@@ -755,8 +755,8 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
     for (size_t c = 0; c < a->ncalls; c++)
         shrink(w, &a->calls[c], &task->states[c]);
     for (size_t c = 0; c < a->ncalls; c++)
-        tsm_agg_top_k_release(&k.sieves[c]);
-    tsm_free(k.sieves);
+        tsm_agg_top_k_release(&k.top_ks[c]);
+    tsm_free(k.top_ks);
     tsm_free(k.starts);
     return code;
 }

@@ -142,7 +142,7 @@ static int append_part(struct loading *g, struct tsm_raw_store *st, const struct
     struct tsm_sparse_input in = {b->columns, g->l->wanted, b->present, b->npresent, from, to};
     bool only_appends = !g->l->most && !g->l->r->c->descending;
     if (st->sparse.n ||
-        (st->n == 0 && only_appends && tsm_sparse_rows_pay(in, g->l->nwanted, g->l->tight)))
+        (st->n == 0 && only_appends && tsm_sparse_rows_are_cheaper(in, g->l->nwanted, g->l->tight)))
         return append_sparse(g, st, b->t, in);
     size_t n = to - from;
     reserve(g, st, st->n + n);

@@ -1,5 +1,5 @@
-/* cli/narrowed.c: finds the options that select data and have their value from a variable. */
-#include "cli/narrowed.h"
+/* cli/env_filters.c: finds the options that select data and have their value from a variable. */
+#include "cli/env_filters.h"
 
 #include <stdlib.h>
 
@@ -41,7 +41,7 @@ static bool may_have_others(const char *operand, const char *database)
     return others;
 }
 
-void tsm_tell_narrowed(const struct tsm_program *p, const char *const *operands, size_t n)
+void tsm_warn_env_filters(const struct tsm_program *p, const char *const *operands, size_t n)
 {
     for (const struct tsm_option *o = p->options; o < p->options + p->noptions; o++) {
         if (!selects(o))

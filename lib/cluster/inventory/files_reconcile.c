@@ -1,4 +1,4 @@
-/* cluster/inventory/files_settle.c: replaces local files that differ from the group's list. */
+/* cluster/inventory/files_reconcile.c: replaces local files that differ from the group's list. */
 #include <inttypes.h>
 
 #include "base/alloc.h"

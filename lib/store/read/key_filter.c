@@ -1,5 +1,5 @@
-/* store/read/narrow.c: rebuilds a shard's key table without the hidden keys. */
-#include "store/read/narrow.h"
+/* store/read/key_filter.c: rebuilds a shard's key table without the hidden keys. */
+#include "store/read/key_filter.h"
 
 #include "base/alloc.h"
 #include "base/banned.h"
@@ -11,7 +11,7 @@ static bool is_owned(const struct tsm_shard *s, const struct tsm_series *series)
                             &(struct tsm_tag_list){.items = series->tags, .n = series->ntags});
 }
 
-int tsm_shard_narrow(struct tsm_shard *s, tsm_keep_fn *keep, void *ctx, struct tsm_err *err)
+int tsm_shard_filter_keys(struct tsm_shard *s, tsm_keep_fn *keep, void *ctx, struct tsm_err *err)
 {
     struct tsm_place single, *places = tsm_calloc(1, sizeof *places);
     uint32_t *first = tsm_calloc(s->nkeys + 1, sizeof *first);

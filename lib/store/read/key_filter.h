@@ -1,6 +1,6 @@
-/* store/read/narrow.h: hides keys of an open shard, so no scan reads or prefetches them. */
-#ifndef TSM_STORE_NARROW_H
-#define TSM_STORE_NARROW_H
+/* store/read/key_filter.h: hides keys of an open shard, so no scan reads or prefetches them. */
+#ifndef TSM_STORE_KEY_FILTER_H
+#define TSM_STORE_KEY_FILTER_H
 
 #include "format/series_key.h"
 #include "store/read/shard.h"
@@ -11,6 +11,6 @@ typedef int tsm_keep_fn(void *ctx, const struct tsm_series *series, struct tsm_s
 
 /* Hides the keys that keep() rejects or that lie outside s->share, and renumbers the rest. Call it
  * right after tsm_source_open(). Malformed keys stay, so that readers report them. */
-int tsm_shard_narrow(struct tsm_shard *s, tsm_keep_fn *keep, void *ctx, struct tsm_err *err);
+int tsm_shard_filter_keys(struct tsm_shard *s, tsm_keep_fn *keep, void *ctx, struct tsm_err *err);
 
 #endif
