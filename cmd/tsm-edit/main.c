@@ -39,6 +39,8 @@ static const struct tsm_option options[] = {
      NULL, NULL, &settings.file},
     {0, "again", TSM_OPT_FLAG, NULL, "set-field: also apply the expression to its own results",
      NULL, NULL, &settings.again},
+    {0, "ignore-deletes", TSM_OPT_FLAG, NULL, "convert: go on even if deleted values may come back",
+     NULL, NULL, &settings.ignore_deletes},
     {0, "reserve", TSM_OPT_RESERVE, "SIZE",
      "free space to leave on the disk, e.g. 1G or 10% (default 256M or 5%, whichever is less)",
      NULL, NULL, &settings.reserve},
@@ -170,6 +172,8 @@ static int take_request(char **operands, struct tsm_err *err)
         request.by = NULL;
     if (!is_command("set-field"))
         tsm_option_idle(&program, "again", "only set-field has that guard");
+    if (!is_command("convert"))
+        tsm_option_idle(&program, "ignore-deletes", "only convert has that guard");
     if (is_undo())
         return take_undo(err);
     if (tsm_edit_check(&request, err) != TSM_OK)

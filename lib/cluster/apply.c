@@ -21,6 +21,7 @@
 #include "meta/split_fields.h"
 #include "net/api/edit.h"
 #include "query/change/change_place.h"
+#include "query/change/seal.h"
 #include "store/engine/import.h"
 #include "store/memory/memtable.h"
 #include "base/banned.h"
@@ -378,12 +379,16 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
     case TSM_ENTRY_LEVEL:
         return apply_level(n, entry.level, err);
     case TSM_ENTRY_WATCH:
+        if (tsm_watches_seal(n->fs, n->dir, entry.body))
+            note_dirty(n); /* or a replay could set it again after a delete without the daemon */
         return TSM_OK;
     case TSM_ENTRY_RUNS:
         note_dirty(n);
         return reject_malformed(n, tsm_node_runs_apply(n, entry.body, err), err);
     default:
         if (n->guard && (rc = n->guard(n, &entry.change, err)) != TSM_OK)
+            return rc;
+        if ((rc = tsm_seals_break(n->fs, n->dir, &entry.change, NULL, NULL, err)) != TSM_OK)
             return rc;
         note_dirty(n);
         atomic_fetch_add(&n->counts.changes, 1);

@@ -456,9 +456,10 @@ static bool is_blind(const struct step *s)
 static int act(struct step *s, struct tsm_err *err)
 {
     uint64_t least = UINT64_MAX;
+    enum tsm_seal_step seal = s->e->guarded ? TSM_SEAL_CHECK : TSM_SEAL_NONE;
     int rc = TSM_EDIT_DISTURBED;
     for (int tries = 0; rc == TSM_EDIT_DISTURBED && tries < TRIES; tries++) {
-        if ((rc = tsm_edit_watch(s->e, err)) != TSM_OK ||
+        if ((rc = tsm_edit_watch_seal(s->e, seal, err)) != TSM_OK ||
             (rc = plan(s, least == UINT64_MAX, err)) != TSM_OK || !s->due)
             continue;
         if (least == UINT64_MAX && is_blind(s))
@@ -584,6 +585,7 @@ int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *
     f->overwritten = f->phase == phase ? f->overwritten : 0;
     f->phase = phase;
     e->rejected = false;
+    e->guarded = forward && !e->opt->ignore_deletes && tsm_edit_saved_get(f, "sealed");
     e->result->unfinished = true;
     while (forward ? f->done < f->n : f->reach > 0) {
         struct step s = step_of(e, forward ? f->done : f->reach - 1,
@@ -595,9 +597,9 @@ int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *
         f->done = f->reach = forward ? s.end : s.begin;
         done += tsm_edit_count(e, s.begin, s.end);
     }
-    const struct tsm_edit_claim none = {(uint64_t)e->start, TSM_BARS_NOTHING};
-    int rc = e->store->watch(e->store->ctx, NULL, 0, none, err);
-    if (rc != TSM_OK)
+    /* Without the seal, the next run could not repeat the last step. */
+    int rc = e->guarded ? tsm_edit_saved_note(f, err) : TSM_OK;
+    if (rc != TSM_OK || (rc = tsm_edit_end_watch(e, err)) != TSM_OK)
         return rc;
     f->phase = forward ? TSM_EDIT_EDITED : TSM_EDIT_UNDONE;
     rc = tsm_edit_saved_note(f, err);

@@ -72,6 +72,7 @@ static int begin_file(struct tsm_editor *e, const struct tsm_edit_arguments *r, 
     put(&text, "assignment", e->command.assignment.p);
     put(&text, "place", e->opt->place);
     put(&text, "save", e->opt->file);
+    put(&text, "sealed", e->command.verb == TSM_EDIT_CONVERT ? "yes" : NULL);
     tsm_buf_printf(&text, "&now=%" PRId64, e->start);
     int rc = tsm_edit_saved_begin(&e->saved, tsm_buf_view(&text), e->reader.database, err);
     tsm_buf_release(&text);
@@ -440,7 +441,8 @@ static int keep_placement(const struct tsm_editor *e, struct tsm_err *err)
 /* A file stays only if the edit goes ahead. */
 static int save(struct tsm_editor *e, const struct tsm_edit_arguments *r, struct tsm_err *err)
 {
-    int rc = tsm_edit_watch(e, err);
+    bool seals = e->command.verb == TSM_EDIT_CONVERT;
+    int rc = tsm_edit_watch_seal(e, seals ? TSM_SEAL_SET : TSM_SEAL_NONE, err);
     if (rc == TSM_OK)
         rc = tsm_edit_reader_bind(&e->reader, &e->command, err);
     if (rc == TSM_OK && !e->opt->dry_run)
@@ -454,6 +456,9 @@ static int save(struct tsm_editor *e, const struct tsm_edit_arguments *r, struct
     if (e->opt->dry_run ||
         (rc == TSM_OK && e->result->values && (rc = adopt_file(e, err)) == TSM_OK))
         return rc;
+    struct tsm_err harmless; /* the next delete removes a seal that is left */
+    if (seals)
+        (void)tsm_edit_end_watch(e, &harmless);
     int removed = tsm_fs_remove(e->opt->fs, e->saved.path, rc == TSM_OK ? err : NULL);
     return rc == TSM_OK ? removed : rc;
 }

@@ -28,6 +28,7 @@ struct tsm_edit_options {
     bool shared;       /* others can write meanwhile */
     bool dry_run, skip_expired;
     bool again;                 /* set-field may meet results of the same assignment */
+    bool ignore_deletes;        /* convert goes on though it may write deleted values */
     struct tsm_reserve reserve; /* of the disk that gets the file */
     uint64_t memory;            /* bytes for a chunk */
     unsigned jobs;              /* threads, at least 1 */

@@ -17,6 +17,7 @@ struct tsm_editor {
     int64_t start;      /* of the first run: now() of the command, and the id of its claim */
     bool alone;         /* nobody else can have changed the database since it was read */
     bool rejected;      /* the database has refused a change for good */
+    bool guarded;       /* this convert changes nothing without its seal (query/change/seal.h) */
 };
 
 /* Older points might expire before they are written. */
@@ -36,15 +37,30 @@ static inline int64_t tsm_edit_oldest_pair(int64_t oldest, int64_t by)
 
 /* An edit has a claim only while its file is unfinished, so the next run ends one that a kill has
  * left. convert bars deletes, as they would miss the values that it has yet to write back. */
-static inline int tsm_edit_watch(const struct tsm_editor *e, struct tsm_err *err)
+static inline int tsm_edit_watch_seal(const struct tsm_editor *e, enum tsm_seal_step seal,
+                                      struct tsm_err *err)
 {
     size_t n = tsm_edit_changes_measurement(&e->command) ? 2 : 1;
-    struct tsm_edit_claim claim = {(uint64_t)e->start, TSM_BARS_NOTHING};
+    struct tsm_edit_claim claim = {(uint64_t)e->start, TSM_BARS_NOTHING, seal};
     if (e->saved.phase == TSM_EDIT_EDITING || e->saved.phase == TSM_EDIT_UNDOING)
         claim.bars = e->command.verb == TSM_EDIT_CONVERT ? TSM_BARS_EDITS_AND_DELETES
                                                          : TSM_BARS_EDITS;
     return e->opt->dry_run ? TSM_OK
                            : e->store->watch(e->store->ctx, e->command.measurement, n, claim, err);
+}
+
+static inline int tsm_edit_watch(const struct tsm_editor *e, struct tsm_err *err)
+{
+    return tsm_edit_watch_seal(e, TSM_SEAL_NONE, err);
+}
+
+/* Ends the watch and the claim, and removes the seal. */
+static inline int tsm_edit_end_watch(const struct tsm_editor *e, struct tsm_err *err)
+{
+    const struct tsm_edit_claim none = {(uint64_t)e->start, TSM_BARS_NOTHING,
+                                        e->command.verb == TSM_EDIT_CONVERT ? TSM_SEAL_REMOVE
+                                                                            : TSM_SEAL_NONE};
+    return e->store->watch(e->store->ctx, NULL, 0, none, err);
 }
 
 /* gather.c: reads and checks everything. Adds it to the saved file, unless this is a dry run. */

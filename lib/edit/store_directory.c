@@ -10,6 +10,7 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "edit/lines.h"
+#include "query/change/seal.h"
 #include "query/query.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/data_lock.h"
@@ -30,16 +31,13 @@ static int ask(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm
     return tsm_query_run(&d->opt, text, sink, NULL, err);
 }
 
-static int watch(void *ctx, const struct tsm_str *measurements, size_t n,
-                 struct tsm_edit_claim claim, struct tsm_err *err)
+static int open_engine(struct directory *d, struct tsm_err *err)
 {
-    struct directory *d = ctx;
     const struct tsm_engine_options opt = {.dir = d->opt.dir,
                                            .only_writes = true,
                                            .holder = TSM_HOLDER_EDIT,
                                            .memory = d->opt.memory / WRITE_SHARE,
                                            .jobs = d->opt.jobs};
-    (void)measurements, (void)n, (void)claim;
     if (d->engine)
         return TSM_OK;
     struct tsm_account *account = tsm_account_enter(NULL);
@@ -48,6 +46,17 @@ static int watch(void *ctx, const struct tsm_str *measurements, size_t n,
     if (rc == TSM_OK)
         tsm_engine_override_limits(d->engine, &(struct tsm_write_limits){0});
     return rc;
+}
+
+static int watch(void *ctx, const struct tsm_str *measurements, size_t n,
+                 struct tsm_edit_claim claim, struct tsm_err *err)
+{
+    struct directory *d = ctx;
+    int rc = open_engine(d, err);
+    if (rc != TSM_OK)
+        return rc;
+    return tsm_seal_apply(d->opt.fs, d->opt.dir, claim, d->opt.database,
+                          n ? *measurements : TSM_STR(""), err);
 }
 
 /* Also takes over the log of a killed writer, whose points are older than those of the edit. */

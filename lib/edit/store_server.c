@@ -49,6 +49,7 @@ static int post(struct server *s, enum tsm_edit_step step, struct tsm_str rp, st
                 struct tsm_buf *token, struct tsm_err *err)
 {
     char number[24], edit[24], bars = (char)('0' + s->claim.bars);
+    char seal = (char)('0' + s->claim.seal);
     snprintf(edit, sizeof edit, "%" PRIu64, s->claim.edit);
     snprintf(number, sizeof number, "%" PRIu64, ++s->number);
     const struct tsm_client_parameter p[] = {
@@ -59,6 +60,7 @@ static int post(struct server *s, enum tsm_edit_step step, struct tsm_str rp, st
         {"number", tsm_str_of(number)},
         {"edit", tsm_str_of(edit)},
         {"claim", tsm_str(&bars, 1)},
+        {"seal", tsm_str(&seal, 1)},
         {"limits", TSM_STR("ignore")},
     };
     const struct tsm_client_request r = {

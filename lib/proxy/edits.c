@@ -16,6 +16,7 @@ struct step {
     const struct tsm_meta *meta;
     const struct tsm_database *db;
     enum tsm_edit_bars bars; /* in the group at hand */
+    enum tsm_seal_step seal; /* likewise */
 };
 
 /* Empty: the group has no watch. */
@@ -38,6 +39,7 @@ static int send_to(const struct step *s, uint64_t group, struct tsm_str body, st
     const struct tsm_edit_request *e = s->e;
     const struct tsm_lane *lane = tsm_group_lane(s->lanes, group);
     char map[TSM_MAP_VERSION_SIZE] = "", number[24], edit[24], bars = (char)('0' + s->bars);
+    char seal = (char)('0' + s->seal);
     if (!lane)
         return tsm_err_set(err, TSM_EBUSY, "group %" PRIu64 " has no members", group);
     if (group)
@@ -52,6 +54,7 @@ static int send_to(const struct step *s, uint64_t group, struct tsm_str body, st
         {"number", tsm_str_of(number)},
         {"edit", tsm_str_of(edit)},
         {"claim", tsm_str(&bars, 1)},
+        {"seal", tsm_str(&seal, 1)},
         {"limits", tsm_str_of(e->to.ignore_limits ? "ignore" : "")},
         {"map", tsm_str_of(map)},
     };
@@ -70,7 +73,7 @@ static int send_to(const struct step *s, uint64_t group, struct tsm_str body, st
  * goes on after a kill would not find the others to end it. */
 static int watch_in(struct step *s, uint64_t group, struct tsm_buf *token, struct tsm_err *err)
 {
-    bool owns = false, concerned = token_of(s->e->token, group).n > 0;
+    bool owns = false, unplaced = false, concerned = token_of(s->e->token, group).n > 0;
     struct tsm_buf part = {0};
     for (size_t i = 0; i < s->e->nmeasurements; i++) {
         const struct tsm_placement *p = tsm_placement_find(s->db, s->e->measurements[i]);
@@ -78,10 +81,11 @@ static int watch_in(struct step *s, uint64_t group, struct tsm_buf *token, struc
             return tsm_err_set(err, TSM_EBUSY, "%.*s is moving to another group: finish that first",
                                (int)p->measurement.n, p->measurement.p);
         owns |= p ? tsm_placement_has(p, group) : s->meta->map.ngroups == 1;
-        concerned |= !p;
+        unplaced |= !p;
     }
     s->bars = owns ? s->e->claim.bars : TSM_BARS_NOTHING;
-    int rc = owns || concerned ? send_to(s, group, s->e->body, &part, err) : TSM_OK;
+    s->seal = owns || unplaced ? s->e->claim.seal : TSM_SEAL_NONE;
+    int rc = owns || unplaced || concerned ? send_to(s, group, s->e->body, &part, err) : TSM_OK;
     if (rc == TSM_OK && part.len)
         tsm_buf_printf(token, GROUP_PREFIX "%s", group, tsm_buf_cstr(&part));
     tsm_buf_release(&part);
@@ -212,7 +216,7 @@ static int keep_placement(const struct step *s, struct tsm_placer *placer, struc
 int tsm_proxy_edit(struct tsm_group_lanes *lanes, struct tsm_placer *placer,
                    const struct tsm_edit_request *e, struct tsm_buf *token, struct tsm_err *err)
 {
-    struct step s = {.lanes = lanes, .e = e, .bars = e->claim.bars};
+    struct step s = {.lanes = lanes, .e = e, .bars = e->claim.bars, .seal = e->claim.seal};
     int rc = take_map(&s, err);
     if (rc == TSM_OK && e->step == TSM_STEP_PREPARE)
         rc = keep_placement(&s, placer, token, err);

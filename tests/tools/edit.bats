@@ -285,6 +285,38 @@ stranger() {
     has "o v=6i $W"
 }
 
+# stops_after STATEMENT: the killed convert refuses to go on, and its advice works.
+stops_after() {
+    tsm-query "$1"
+    refuses 1 --ignore-deletes --save saved convert m v integer
+    tsm-edit --ignore-deletes --save saved convert m v integer
+    tsm-query "$1"
+    rm saved
+}
+
+@test "convert stops after a delete in a directory" {
+    for text in 'DROP '{'SHARD 2','MEASUREMENT m','SERIES FROM /m/'} 'DELETE WHERE time > 1'; do
+        rm -rf tsm-data
+        store 'm v=1 1' "m v=3 $W" 'n v=1 1'
+        killed convert m v integer
+        stops_after "$text"
+    done
+    has 'm v=1i 1' 'n v=1 1'
+    tsm-inspect verify tsm-data
+}
+
+@test "convert stops after a delete that a restarted group has accepted" {
+    two_groups
+    TSM_HOST=$(at 2) && export TSM_HOST
+    store 'm v=1 1' "m v=3 $W"
+    killed convert m v integer
+    crash 0 1
+    for n in 0 1; do node $n --map "$(at 0)"; done
+    ready 0 1 2
+    stops_after 'DELETE FROM m WHERE time > 1'
+    has 'm v=1i 1'
+}
+
 @test "convert says what it has written without knowing whether it was deleted" {
     store 'm v=1 1' "m v=3 $W"
     killed convert m v integer

@@ -147,10 +147,13 @@ race() {
     for n in 0 1 2; do
         holds $n m '2 30 4 5'
     done
-    gives 200 0 'edit?db=x&step=watch&edit=7&claim=2' --data-binary $'\1m'
+    gives 200 0 'edit?db=x&step=watch&edit=7&claim=2&seal=1' --data-binary $'\1m'
     tsm-cluster -H "$(at 0)" lead "${raft[5]}"
     run -1 tsm-query -H "$(at 1)" -b x 'DELETE FROM m'
     [[ $output == *'is converting'* ]]
+    gives 200 1 'edit?db=x&step=watch&edit=7&claim=2&seal=2' --data-binary $'\1m'
+    must 0 'DROP SHARD 1'
+    gives 400 2 'edit?db=x&step=watch&edit=7&claim=2&seal=2' --data-binary $'\1m'
 }
 
 @test "a proxy and a node divide an edit among groups; a move or a drop disturbs it" {

@@ -194,14 +194,15 @@ static void deletes_drops_and_moves_end_a_watch(void **state)
 
 static void a_claim_bars_other_edits_and_those_that_were_reading(void **state)
 {
-    const struct tsm_edit_claim first = {7, TSM_BARS_EDITS}, reader = {8, TSM_BARS_NOTHING};
+    const struct tsm_edit_claim first = {7, .bars = TSM_BARS_EDITS},
+                                reader = {8, .bars = TSM_BARS_NOTHING};
     const struct tsm_change deletion = {.database = TSM_STR("db"),
                                         .text = TSM_STR("DELETE FROM m")};
     const struct tsm_str m = TSM_STR("m");
     struct leader *l = *state;
     assert_true(begins(l, 0, 1, reader, m));
     assert_true(begins(l, 0, 2, first, m));
-    assert_false(begins(l, 1, 3, (struct tsm_edit_claim){8, TSM_BARS_EDITS}, m));
+    assert_false(begins(l, 1, 3, (struct tsm_edit_claim){8, .bars = TSM_BARS_EDITS}, m));
     assert_true(writes(l, 2, "m v=1 1"));
     assert_true(changes(l, deletion));
     assert_false(begins(l, 0, 4, (struct tsm_edit_claim){0}, m));
@@ -214,7 +215,7 @@ static void a_claim_bars_other_edits_and_those_that_were_reading(void **state)
 
 static void a_claim_outlasts_its_term_but_not_a_snapshot(void **state)
 {
-    const struct tsm_edit_claim claim = {7, TSM_BARS_EDITS_AND_DELETES};
+    const struct tsm_edit_claim claim = {7, .bars = TSM_BARS_EDITS_AND_DELETES};
     const struct tsm_change deletion = {.database = TSM_STR("db"),
                                         .text = TSM_STR("DELETE FROM m")};
     struct leader *l = *state;

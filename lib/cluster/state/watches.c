@@ -11,6 +11,7 @@
 #include "influxql/parser.h"
 #include "meta/portion.h"
 #include "query/change/removal.h"
+#include "query/change/seal.h"
 #include "base/banned.h"
 
 enum { SERIES = 8192, PROBES = 8, RANGES = 4 };
@@ -156,21 +157,8 @@ static bool is_unmarked(struct tsm_series_watch *w, struct reach *r)
 static bool may_reach(const struct tsm_series_watch *w, const struct tsm_change *c,
                       const struct tsm_statement *st)
 {
-    struct tsm_unpacker u = tsm_portion_bytes(c->portion);
-    struct tsm_portion p;
-    if (c->portion.n && tsm_portion_unpack(&u, &p))
-        return tsm_str_eq(p.database, w->database) &&
-               tsm_name_set_find(&w->measurements, p.measurement, 0) != SIZE_MAX;
-    if (!st)
-        return false;
-    if (st->kind == TSM_STATEMENT_DROP_SHARD)
-        return !c->shard_db.n || tsm_str_eq(c->shard_db, w->database);
-    if (st->kind == TSM_STATEMENT_DROP_DATABASE || st->kind == TSM_STATEMENT_DROP_RETENTION_POLICY)
-        return tsm_str_eq(st->u.ddl.database, w->database);
-    if (!tsm_statement_deletes(st) || !tsm_str_eq(c->database, w->database))
-        return false;
     for (size_t i = 0; i < w->measurements.n; i++)
-        if (tsm_statement_may_delete(st, w->measurements.items[i].s))
+        if (tsm_change_may_remove(c, st, w->database, w->measurements.items[i].s))
             return true;
     return false;
 }
@@ -209,6 +197,8 @@ uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_edit_claim cla
     tsm_pack_text(&body, database);
     for (size_t i = 0; i < n; i++)
         tsm_pack_text(&body, measurements[i]);
+    if (claim.seal) /* release 0.5.0 takes this for an incomplete name, and ignores it */
+        tsm_pack_number(&body, claim.seal);
     uint8_t *p = tsm_entry_body(TSM_ENTRY_WATCH, tsm_buf_view(&body), len);
     tsm_buf_release(&body);
     return p;
@@ -227,19 +217,37 @@ static struct tsm_series_watch *read_watch(struct tsm_str body, uint64_t *ends)
 {
     struct tsm_unpacker u = tsm_portion_bytes(body);
     struct tsm_str name;
-    uint64_t id, edit, bars;
+    uint64_t id, edit, bars, seal;
     if (!tsm_unpack_number(&u, UINT64_MAX, ends) || !tsm_unpack_number(&u, UINT64_MAX, &id) ||
         !tsm_unpack_number(&u, UINT64_MAX, &edit) ||
         !tsm_unpack_number(&u, TSM_BARS_EDITS_AND_DELETES, &bars) || !tsm_unpack_text(&u, &name))
         return NULL;
     struct tsm_series_watch *w = tsm_calloc(1, sizeof *w);
     w->id = id;
-    w->claim = (struct tsm_edit_claim){edit, (enum tsm_edit_bars)bars};
+    w->claim = (struct tsm_edit_claim){edit, (enum tsm_edit_bars)bars, TSM_SEAL_NONE};
     w->used = tsm_monotonic();
     w->database = tsm_arena_str(&w->arena, name);
-    while (tsm_unpack_text(&u, &name))
+    struct tsm_unpacker rest = u;
+    for (; tsm_unpack_text(&u, &name); rest = u)
         tsm_name_set_add(&w->measurements, tsm_arena_str(&w->arena, name), 0);
+    if (tsm_unpack_number(&rest, TSM_SEAL_REMOVE, &seal))
+        w->claim.seal = (enum tsm_seal_step)seal;
     return w;
+}
+
+bool tsm_watches_seal(const struct tsm_fs *fs, const char *dir, struct tsm_str body)
+{
+    uint64_t ends;
+    struct tsm_series_watch *w = read_watch(body, &ends);
+    if (!w)
+        return false;
+    bool sets = w->claim.seal == TSM_SEAL_SET && w->measurements.n;
+    struct tsm_err harmless; /* the edit's check reports a missing seal */
+    if (sets || w->claim.seal == TSM_SEAL_REMOVE)
+        (void)tsm_seal_apply(fs, dir, w->claim, w->database,
+                             sets ? w->measurements.items[0].s : TSM_STR(""), &harmless);
+    free_watch(w);
+    return sets;
 }
 
 /* The ids are equal if the log has refused the entry before. */

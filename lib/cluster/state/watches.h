@@ -17,6 +17,7 @@
 #include "base/time.h"
 #include "cluster/state/entry.h"
 #include "query/change/claim.h"
+#include "sys/fs.h"
 
 enum { TSM_WATCHES_MOST = 32 };         /* then the one that was idle longest ends */
 #define TSM_WATCH_IDLE (1800 * TSM_SEC) /* then a watch ends */
@@ -36,6 +37,8 @@ uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_edit_claim cla
 /* The next entry of the log, with its final time. Any bytes may be given. term is 0 on a
  * follower, which changes no entry. */
 void tsm_watches_judge(struct tsm_watches *ws, uint64_t term, uint8_t *p, size_t len);
+/* Sets or removes the seal that a committed watch entry names. Returns whether it sets one. */
+bool tsm_watches_seal(const struct tsm_fs *fs, const char *dir, struct tsm_str body);
 void tsm_watches_release(struct tsm_watches *ws);
 
 #endif

@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "query/change/change_place.h"
+#include "query/change/seal.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/data_lock.h"
 #include "store/disk/folder_names.h"
@@ -259,6 +260,11 @@ static int place_delete(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_
     return rc;
 }
 
+static int allow_delete(void *directory, struct tsm_err *err)
+{
+    return check_no_edit(directory, err);
+}
+
 static int directory_change(void *ctx, const struct tsm_change *c, struct tsm_err *err)
 {
     struct tsm_directory *d = ctx;
@@ -269,6 +275,8 @@ static int directory_change(void *ctx, const struct tsm_change *c, struct tsm_er
         rc = tsm_neighbour_check(d->opt.fs, d->opt.dir, err);
     if (rc == TSM_OK)
         rc = tsm_membership_check(d->opt.fs, d->opt.dir, err);
+    if (rc == TSM_OK)
+        rc = tsm_seals_break(d->opt.fs, d->opt.dir, c, allow_delete, d, err);
     if (rc == TSM_OK)
         rc = tsm_change_carry_out(&d->place, c, err);
     if (d->locked)

@@ -220,11 +220,12 @@ class Run:
             self.w.machine.finish(process, (-signal.SIGKILL,))
         return process
 
-    def go_on(self, process):
-        """It may give up, and is then started again."""
+    def go_on(self, process, moved=False):
+        """It may give up, and is then started again. After a move, convert needs an option."""
         self.w.machine.release(process)
-        if self.w.machine.finish(process, (0, 75)).returncode:
-            self.w.machine.run(*self.command())
+        stops = moved and self.edit.words[0] == "convert" and not self.undoes
+        if self.w.machine.finish(process, (0, 1, 75) if stops else (0, 75)).returncode:
+            self.w.machine.run(*self.command(), *(["--ignore-deletes"] if stops else []))
 
 
 def edit_or_undo(w, rng, one_place=False):
@@ -365,7 +366,7 @@ def move_during_edit(w, rng):
         group = rng.choice(w.site.groups)
         for name in sorted(names & set(map(cluster_moves.measurement, held(w, group)))):
             w.site.order("move", name, w.site.other(group).number)
-        run.go_on(process)
+        run.go_on(process, moved=True)
     w.model.points = run.effect(w.model.points)
     return process
 
