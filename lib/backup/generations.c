@@ -72,7 +72,7 @@ static int examine(struct tsm_generations *g, const char *name, struct tsm_err *
     struct tsm_buf serial = {0};
     const char *path = join(g, g->dir, name), *record = hidden(g, STATE, name);
     g->next = (struct tsm_generation){.name = strrchr(path, '/') + 1, .complete = true};
-    if (!tsm_stamp_parse(name, &g->next.time))
+    if (!tsm_keep_parse_time(name, &g->next.time))
         return TSM_OK;
     int fd = g->fs->open(g->fs->ctx, path, O_RDONLY | O_NOFOLLOW, 0);
     if (fd == -ENOENT || fd == -ELOOP)
@@ -126,7 +126,7 @@ int tsm_generations_refuse_plain(const struct tsm_fs *fs, const char *dir, struc
     const char *slash = strrchr(tsm_place_resolve(dir, &g.arena), '/'), *cause = NULL;
     if (is_there(&g, hidden(&g, STATE, "")))
         cause = "has generations: give a --keep option, or";
-    else if (slash && tsm_stamp_parse(slash + 1, &g.next.time) &&
+    else if (slash && tsm_keep_parse_time(slash + 1, &g.next.time) &&
              is_there(&g, hidden(&g, "../" STATE, slash + 1)))
         cause = "is a generation, which is never renewed:";
     tsm_generations_end(&g);
@@ -237,7 +237,7 @@ int tsm_generations_begin(struct tsm_generations *g, struct tsm_err *err)
     if (rc != TSM_OK || (rc = load(g, err)) != TSM_OK)
         return rc;
     for (g->next = tsm_history_next(&g->history, tsm_now());; g->next.time += TSM_SEC) {
-        g->next.name = tsm_stamp_format(&g->arena, g->next.time);
+        g->next.name = tsm_keep_format_time(&g->arena, g->next.time);
         g->path = join(g, g->dir, g->next.name);
         if (!is_there(g, g->path))
             break;

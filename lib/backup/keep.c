@@ -10,14 +10,14 @@ bool tsm_keep_is_set(const struct tsm_keep *keep)
     return keep->last || keep->daily || keep->weekly || keep->monthly;
 }
 
-const char *tsm_stamp_format(struct tsm_arena *a, int64_t time)
+const char *tsm_keep_format_time(struct tsm_arena *a, int64_t time)
 {
     char text[TSM_TIME_TEXT_MAX] = "";
     tsm_format_rfc3339_seconds(text, time / TSM_SEC);
     return tsm_arena_printf(a, "%.13s%.2s%.3s", text, text + 14, text + 17);
 }
 
-bool tsm_stamp_parse(const char *stamp, int64_t *time)
+bool tsm_keep_parse_time(const char *stamp, int64_t *time)
 {
     char text[] = "YYYY-MM-DDThh:mm:ssZ";
     if (strlen(stamp) != strlen(text) - 2)

@@ -27,8 +27,8 @@ struct tsm_history {
 
 bool tsm_keep_is_set(const struct tsm_keep *keep);
 /* A stamp is a time in UTC without colons, such as 2026-12-31T020000Z. */
-const char *tsm_stamp_format(struct tsm_arena *a, int64_t time);
-bool tsm_stamp_parse(const char *stamp, int64_t *time);
+const char *tsm_keep_format_time(struct tsm_arena *a, int64_t time);
+bool tsm_keep_parse_time(const char *stamp, int64_t *time);
 
 void tsm_history_add(struct tsm_history *h, struct tsm_generation g);
 /* Returns the time and the serial number of the next generation. */

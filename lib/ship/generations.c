@@ -16,7 +16,7 @@ static struct tsm_history find_history(const struct tsm_ship *s, const char *nam
         struct tsm_generation g = {
             .name = l->name, .serial = (uint64_t)l->m.grace, .complete = !l->m.ngaps};
         if (!l->damage && g.serial && strncmp(l->name, name, n) == 0 && l->name[n] == '-' &&
-            tsm_stamp_parse(l->name + n + 1, &g.time))
+            tsm_keep_parse_time(l->name + n + 1, &g.time))
             tsm_history_add(&h, g);
     }
     return h;
@@ -34,7 +34,8 @@ const char *tsm_ship_next_generation(struct tsm_ship *s, const char *name, struc
     struct tsm_history h = find_history(s, name);
     struct tsm_generation g = tsm_history_next(&h, tsm_now());
     for (; !g.name || tsm_ship_find(s, g.name); g.time += TSM_SEC)
-        g.name = tsm_arena_printf(&s->texts, "%s-%s", name, tsm_stamp_format(&s->texts, g.time));
+        g.name = tsm_arena_printf(&s->texts, "%s-%s", name,
+                                  tsm_keep_format_time(&s->texts, g.time));
     m->grace = (int64_t)g.serial;
     tsm_free(h.items);
     return g.name;
