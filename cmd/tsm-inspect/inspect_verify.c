@@ -109,6 +109,9 @@ static void say_result(const struct tsm_inspect *in, const struct tsm_verify_sta
         tsm_add_count(&b, "; ", s->faults, "fault"); /* of all, not of the last in the list */
     if (s->unreadable)
         tsm_buf_printf(&b, ", %" PRIu64 " not readable", s->unreadable);
+    if (s->evicted)
+        tsm_buf_puts(&b, "; the evicted files were not checked: run \"tsm-ship -d DIR --check "
+                         "--read\" on their pool");
     tsm_inspect_say(in, "%s", tsm_buf_cstr(&b) + 2);
     tsm_buf_release(&b);
 }

@@ -61,7 +61,8 @@ evicted_life() {
     rm -r data/cache
     hard | diff hard.csv -
     hard | AWS_SECRET_ACCESS_KEY=wrong diff hard.csv - # all is in the cache now
-    tsm-inspect verify data
+    run -0 tsm-inspect verify data
+    [[ $output == *'evicted files were not checked: run "tsm-ship -d DIR --check --read"'* ]]
     tsm-inspect export data | sort | md5sum >all
     "$pool" -d data --check --read
 
