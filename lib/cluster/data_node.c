@@ -24,7 +24,6 @@
 #include "cluster/transfer/install.h"
 #include "cluster/inventory/scrub.h"
 #include "cluster/cardinality/series_limit.h"
-#include "cluster/recovery/stamp.h"
 #include "cluster/stores.h"
 #include "cluster/subscriptions.h"
 #include "cluster/tap.h"
@@ -36,6 +35,7 @@
 #include "store/disk/data_dir.h"
 #include "store/inventory/inventory.h"
 #include "store/disk/membership.h"
+#include "store/disk/reached.h"
 #include "base/banned.h"
 
 enum { DEFAULT_LOG_MB = 128 }; /* a start applies so much again in 2 to 4 seconds */
@@ -53,7 +53,7 @@ static void *on_snapshot_begin(void *ctx, uint64_t *index)
     struct tsm_taking *t = tsm_calloc(1, sizeof *t);
     t->index = *index;
     tsm_node_mark(n, t);
-    tsm_stamp_advance(n->fs, n->dir, t->index);
+    tsm_reached_advance(n->fs, n->dir, t->index);
     *index = t->index;
     return t;
 }
@@ -301,7 +301,7 @@ static void *apply_main(void *arg)
         tsm_node_go_on(n);
         struct tsm_raft_entry e;
         if (tsm_entry_decode(c.p, c.len, &e, NULL) == TSM_OK && e.change.text.n)
-            tsm_stamp_advance(n->fs, n->dir, c.index);
+            tsm_reached_advance(n->fs, n->dir, c.index);
         tsm_node_apply(n, &c);
         if (atomic_load(&n->last_change) == c.index)
             tsm_raft_report_applied(n->raft);
@@ -430,7 +430,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     if (rc == TSM_OK) /* not before: the repair of a damaged log needs to know of a clean stop */
         rc = tsm_data_clear_flushed(n->fs, n->dir, err);
     if (rc == TSM_OK) {
-        tsm_stamp_advance(n->fs, n->dir, 0);
+        tsm_reached_advance(n->fs, n->dir, 0);
         tsm_node_subscriptions_open(n, opt);
     }
     if (rc == TSM_OK)

@@ -213,14 +213,14 @@ spoil_entry() {
     [ -z "$(TSM_DB=x tsm-inspect verify -q -b x node0 2>&1)" ]
 }
 
-# Unpacks night.tar in place, and then follows the advice of the refusal.
+# unpack_in_place [CAUSE [VALUES]]: unpacks night.tar, and follows the advice of the refusal.
 unpack_in_place() {
     tar xf night.tar
     cp -a node0 before
     for command in 'tsm-inspect verify' 'tsm-raftd --bind none --backup-bind none -d'; do
         # shellcheck disable=SC2086
         run -5 timeout 60 $command node0
-        [[ $output == *'an older copy was put over'*'into an empty one'* ]]
+        [[ $output == *"${1:-an older copy was put over}"*'into an empty one'* ]]
         diff -r -x lock -x raftd.sock before node0
     done
     run -5 tsm-inspect repair node0
@@ -229,7 +229,7 @@ unpack_in_place() {
     tar xf night.tar
     tsm-inspect verify node0
     serve
-    [ "$(values x)" = 1,2 ]
+    [ "$(values x)" = "${2:-1,2}" ]
 }
 
 @test "an older copy that is unpacked in place is refused by verify and the daemon alike" {
@@ -254,29 +254,67 @@ unpack_in_place() {
     done
 }
 
-@test "so is a copy from the last release, while a newer copy over an older one only fails verify" {
+@test "so is a copy from the last release" {
     need_release last
-    PATH=$old:$PATH serve
+    for end in stop crash; do
+        rm -rf node0
+        PATH=$old:$PATH ingest x 1
+        PATH=$old:$PATH serve
+        write_point 0 2
+        "$end" 0
+        tar cSf night.tar node0
+        serve
+        ask_all 0 'DROP DATABASE x'
+        crash 0
+        unpack_in_place
+        ask_all 0 'CREATE DATABASE y'
+        crash 0
+        PATH=$old:$PATH serve # A downgrade is no older copy.
+        crash 0
+        tsm-inspect verify node0
+    done
+}
+
+@test "a copy over an older one is refused, and so is one over the later changes of tools" {
     ingest x 1
+    serve
     write_point 0 2
     stop 0
     tar cSf night.tar node0
-    serve
-    ask_all 0 'DROP DATABASE x'
-    crash 0
-    unpack_in_place
+    tsm-query -d node0 -b x 'DELETE FROM m WHERE time = 1'
+    unpack_in_place 'repeat later deletes'
     stop 0
     cp -a node0 mirror
     serve
-    write_point 0 3
+    ask_all 0 'DELETE FROM m WHERE time = 1'
     stop 0
-    cp -a node0/. mirror
+    tsm-compact -d node0
+    tar cSf night.tar node0
+    rm -r node0
+    cp -a mirror node0
+    unpack_in_place 'may bring deleted points back' 2
+    stop 0
+
+    cp -a node0/. mirror # The mixture is the only copy that is left.
     rm -r node0
     mv mirror node0
+    ingest x 3
     run -5 tsm-inspect verify node0
-    [[ $output == *'may bring deleted points back'* ]]
+    rm node0/raft/reached-*
     serve
-    [ "$(values x)" = 1,2,3 ]
+    [[ $(values x) == *2,3 ]]
+}
+
+@test "a stamp that a power cut has left under two names is no mixture of copies" {
+    ingest x 1
+    serve
+    write_point 0 2
+    stop 0
+    ln node0/raft/reached-* node0/raft/reached-0
+    serve
+    stop 0
+    cp -r node0 copy
+    tsm-inspect verify copy
 }
 
 @test "verify finds a live copy that got the folders before a flush, and the log after it" {

@@ -6,7 +6,6 @@
 #include "backup/snapshot.h"
 #include "base/alloc.h"
 #include "base/time.h"
-#include "cluster/recovery/stamp.h"
 #include "cluster/state/entry.h"
 #include "cluster/recovery/external_changes.h"
 #include "influxql/parser.h"
@@ -15,11 +14,15 @@
 #include "raft/salvage.h"
 #include "store/disk/data_dir.h"
 #include "store/inventory/inventory.h"
+#include "store/disk/reached.h"
 #include "base/banned.h"
 
 #define STARTED "started"
 #define POSITION "meta" TSM_META_POSITION
 #define BYPASSED "meta" TSM_META_BYPASSED
+
+/* The term in raft/started, if that run advances the stamp. Releases up to 0.5.0 write 0. */
+enum { KEEPS_STAMP = 1 };
 
 struct comparison {
     const struct tsm_folders *f;
@@ -27,6 +30,7 @@ struct comparison {
     const char *raft, *meta; /* paths */
     bool clean;              /* no point and no statement is in the log alone */
     bool alone;
+    bool unstamped; /* the last start was by a release that keeps no stamp */
     bool has_work;  /* there are entries with points or statements */
     bool undoes;    /* an entry may remove or alter what another program has stored */
     uint64_t level; /* the highest in the log */
@@ -88,8 +92,9 @@ static int read_logged(struct comparison *c, struct tsm_err *err)
         return c->f->dry_run ? TSM_EIO : TSM_ENOTFOUND;
     c->level = c->snapshot.level;
     struct tsm_str meta = c->snapshot.meta;
-    if (tsm_raft_checkpoint_load(fs, c->raft, STARTED, &c->started, &start, NULL) == TSM_OK &&
-        (!meta.n || (!c->clean && start.index >= last->index)))
+    rc = tsm_raft_checkpoint_load(fs, c->raft, STARTED, &c->started, &start, NULL);
+    c->unstamped = rc == TSM_OK && start.bytes.n && start.term != KEEPS_STAMP;
+    if (rc == TSM_OK && (!meta.n || (!c->clean && start.index >= last->index)))
         meta = start.bytes;
     return meta.n ? tsm_meta_decode((const uint8_t *)meta.p, meta.n, &c->logged, err)
                   : TSM_ENOTFOUND;
@@ -234,24 +239,26 @@ static bool is_outdated(const struct comparison *c)
 }
 
 /* After a power cut the mark may lag behind the stamp. But then there is only one stamp, and a
- * single node that has stopped cleanly has a snapshot that covers it. */
+ * single node that has stopped cleanly has a snapshot that covers it. Each start syncs the mark, so it cannot lag after a run that kept no stamp either. */
 static int check_overwritten(const struct comparison *c, struct tsm_err *err)
 {
     const struct tsm_fs *fs = c->f->fs;
     struct tsm_raft_mark mark;
     uint64_t reached = 0;
-    size_t stamps = tsm_stamp_find(fs, c->f->dir, &reached);
-    if (reached <= c->checkpoint.index ||
-        (stamps == 1 && (!c->clean || tsm_raft_has_peers(fs, c->raft))))
-        return TSM_OK;
-    int rc = tsm_raft_mark_load(fs, c->raft, &mark, err);
-    if (rc != TSM_OK || reached <= mark.index)
+    size_t stamps = tsm_reached_find(fs, c->f->dir, &reached);
+    bool may_lag = stamps == 1 && ((!c->clean && !c->unstamped) || tsm_raft_has_peers(fs, c->raft));
+    bool suspect = reached > c->checkpoint.index && !may_lag;
+    int rc = suspect ? tsm_raft_mark_load(fs, c->raft, &mark, err) : TSM_OK;
+    bool older = rc == TSM_OK && suspect && reached > mark.index;
+    if (!older && stamps <= 1)
         return rc;
-    return tsm_err_set(err, TSM_ECORRUPT,
-                       "%s: an older copy was put over newer files, which would repeat later "
-                       "writes and deletes: move the directory away, and restore the copy into an "
-                       "empty one",
-                       c->f->dir);
+    return tsm_err_set(
+        err, TSM_ECORRUPT,
+        "%s: %s: move the directory away, and restore the copy into an empty one", c->f->dir,
+        older
+            ? "an older copy was put over newer files, which would repeat later writes and deletes"
+            : "a copy was put over files from another time, which may bring deleted points back or "
+              "repeat later deletes");
 }
 
 /* ---- the log wins ---- */
@@ -494,18 +501,6 @@ static int compare(const struct tsm_folders *f, int (*judge)(struct comparison *
 int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err)
 {
     int rc = compare(f, decide, err);
-    /* The files are adopted, like any that were copied in, but verify does not vouch for them. */
-    if (rc == TSM_OK && tsm_stamp_find(f->fs, f->dir, &(uint64_t){0}) > 1) {
-        struct tsm_err mixed;
-        tsm_err_set(&mixed, TSM_ECORRUPT,
-                    "%s: a copy was put over older files, which may bring deleted points back: "
-                    "copy into an empty directory instead",
-                    f->dir);
-        if (f->dry_run)
-            return tsm_err_set(err, TSM_ECORRUPT, "%s", mixed.msg);
-        if (f->warn)
-            f->warn(f->ctx, mixed.msg);
-    }
     return rc == TSM_OK && !f->yields && !f->dry_run
                ? tsm_external_changes_forget(f->fs, f->dir, err)
                : rc;
@@ -568,7 +563,8 @@ static int store_start(const struct tsm_fs *fs, const char *raft, struct tsm_eng
     tsm_meta_encode(m, &bytes);
     *version = m->index;
     tsm_meta_unref(m);
-    struct tsm_raft_checkpoint start = {.index = index, .bytes = tsm_buf_view(&bytes)};
+    struct tsm_raft_checkpoint start = {
+        .term = KEEPS_STAMP, .index = index, .bytes = tsm_buf_view(&bytes)};
     rc = tsm_raft_checkpoint_store(fs, raft, STARTED, &start, err);
     tsm_buf_release(&bytes);
     return rc;

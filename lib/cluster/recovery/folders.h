@@ -27,13 +27,13 @@ struct tsm_folders {
  * - So it does after a kill, if it is a single node's log of an older release, or if others have
  *   changed meta.db and the entries only add data.
  * - TSM_ECORRUPT: tsm_folders_conflict(), or they were replaced after a kill, or the log is an
- *   older copy with entries to replay. So it is if an older copy was unpacked over the directory.
+ *   older copy with entries to replay. So it is if a copy was unpacked over the directory.
  *   Nothing has changed.
  * - With `yields`, a log that no longer fits after a kill goes to DIR/set-aside-N instead, unless
  *   meta may be on a disk that is not mounted. */
 int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err);
 /* Whether others have changed meta.db after a kill, and the log has statements that might undo
- * their work; or an older copy was unpacked over the directory. Changes nothing. */
+ * their work; or a copy was unpacked over the directory. Changes nothing. */
 bool tsm_folders_conflict(const struct tsm_folders *f, struct tsm_err *cause);
 /* After a flush. TSM_EUNFLUSHED: a member's log has points or statements that are not in its files,
  * as only its group can tell whether they are committed. */

@@ -18,6 +18,7 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/reached.h"
 #include "sys/unshare.h"
 #include "base/banned.h"
 
@@ -188,6 +189,7 @@ int tsm_inventory_append(struct tsm_inventory *v, const char *reason, struct tsm
 {
     if (!v->id)
         return TSM_OK;
+    tsm_reached_count_edit(v->fs, v->dir);
     /* If a power cut took the whole journal, the removal would look like a loss. */
     bool anchors = durable && !v->anchored && removes(items);
     int rc = anchors ? tsm_inventory_sync(v, true, err) : TSM_OK;
