@@ -1,13 +1,16 @@
 /* tsm-query/completer.c: finds the word that is being typed, and how it may go on. */
 #include "tsm-query/completer.h"
 
+#include <stdio.h>
 #include <strings.h>
 
 #include "base/alloc.h"
 #include "base/utf8.h"
 #include "influxql/ast.h"
+#include "query/expr/function_table.h"
 #include "base/banned.h"
 
+/* Aggregates and selectors are not listed here: they come from the table of functions. */
 static const char *const words[] = {
     "ALL",
     "ALTER",
@@ -63,41 +66,24 @@ static const char *const words[] = {
     "VALUES",
     "WHERE",
     "WITH",
-    "bottom(",
     "carry",
-    "count(",
     "cumulative_sum(",
     "date_part(",
     "date_trunc(",
     "derivative(",
     "difference(",
-    "distinct(",
     "elapsed(",
     "exit",
     "fill(",
-    "first(",
     "format",
     "help",
-    "increase(",
-    "last(",
-    "max(",
-    "mean(",
-    "median(",
-    "min(",
-    "mode(",
     "moving_average(",
     "non_negative_derivative(",
     "now()",
-    "percentile(",
     "precision",
     "round(",
     "sample(",
-    "spread(",
-    "stddev(",
-    "sum(",
     "time(",
-    "time_weighted_mean(",
-    "top(",
     "use",
 };
 
@@ -184,14 +170,40 @@ static void put_name(struct tsm_completion *out, struct tsm_str shared, bool quo
     tsm_buf_release(&name);
 }
 
+/* Adds a word of the language in alphabetical order, if it begins so and is not also a name. */
+static void offer(struct tsm_completer *c, const char *word, struct tsm_str begun,
+                  struct tsm_completion *out)
+{
+    if (strncasecmp(word, begun.p, begun.n) != 0 ||
+        tsm_name_set_find(&c->names, tsm_str_of(word), 0) != SIZE_MAX)
+        return;
+    add_choice(out, word);
+    size_t at = out->n - 1;
+    for (; at && strcmp(out->choices[at - 1], word) > 0; at--)
+        out->choices[at] = out->choices[at - 1];
+    out->choices[at] = tsm_arena_str(&c->texts, tsm_str_of(word)).p;
+}
+
+static void offer_words(struct tsm_completer *c, struct tsm_str begun, struct tsm_completion *out)
+{
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        offer(c, words[i], begun, out);
+    for (enum tsm_function fn = 0; fn < TSM_FUNCTIONS; fn++) {
+        const struct tsm_function_row *row = tsm_function_row(fn);
+        char call[64];
+        snprintf(call, sizeof call, "%s(", row->name);
+        if ((row->kind == TSM_KIND_AGGREGATE || row->kind == TSM_KIND_SELECTOR) && *row->name &&
+            fn != TSM_FN_SUM_HLL) /* it is rare, and would keep "su" from becoming "sum(" */
+            offer(c, call, begun, out);
+    }
+}
+
 /* quoted: `begun` follows an opening quote. */
 static void complete_word(struct tsm_completer *c, struct tsm_str begun, bool quoted,
                           struct tsm_completion *out)
 {
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (begun.n && !quoted && strncasecmp(words[i], begun.p, begun.n) == 0 &&
-            tsm_name_set_find(&c->names, tsm_str_of(words[i]), 0) == SIZE_MAX)
-            add_choice(out, words[i]); /* all words would be no help */
+    if (begun.n && !quoted) /* all words would be no help */
+        offer_words(c, begun, out);
     size_t keywords = out->n;
     for (size_t i = 0; i < c->names.n; i++)
         if (tsm_str_starts(c->names.items[i].s, begun))

@@ -63,7 +63,8 @@ static void add(struct tsm_agg_state *s, size_t from, size_t to, struct tsm_aren
             continue;
         }
         struct tsm_partial *p = tsm_agg_state_point(s, 0, interval, &fresh);
-        tsm_fold_adder(s->fn, s->type)(p, times + i, values_of(s->type, i), end - i, fresh, text);
+        tsm_accumulator_of(s->fn)->add[s->type](p, times + i, values_of(s->type, i), end - i, fresh,
+                                                text);
     }
 }
 
@@ -140,9 +141,7 @@ static int receive(struct tsm_agg_state *s, const struct tsm_output *in, struct 
 
 static void check_same(const struct tsm_agg_state *x, const struct tsm_agg_state *y)
 {
-    enum tsm_type out = x->fn == TSM_FN_COUNT                            ? TSM_INTEGER
-                        : x->fn == TSM_FN_MEAN || x->fn == TSM_FN_STDDEV ? TSM_FLOAT
-                                                                         : x->type;
+    enum tsm_type out = tsm_function_gives(x->fn, x->type);
     assert_int_equal(x->n, y->n);
     for (size_t i = 0; i < x->n; i++) {
         assert_true(!x->t || x->t[i] == y->t[i]);
@@ -179,13 +178,29 @@ static void check_cut(struct tsm_agg_state kind, size_t at)
 static void test_cut(void **state)
 {
     (void)state;
-    for (enum tsm_function fn = TSM_FN_COUNT; fn <= TSM_FN_RAW; fn++) {
+    for (enum tsm_function fn = TSM_FN_COUNT; fn < TSM_FUNCTIONS; fn++) {
+        if (fn > TSM_FN_RAW && !tsm_function_folds(fn))
+            continue;
         for (enum tsm_type type = TSM_FLOAT; type < TSM_TYPES; type++) {
             struct tsm_agg_state kind = {.fn = fn, .type = type, .values = !tsm_function_folds(fn)};
             kind.timed = kind.values && fn != TSM_FN_MEDIAN;
             for (size_t at = 0; at <= VALUES && tsm_function_takes(fn, type); at += 125)
                 check_cut(kind, at);
         }
+    }
+}
+
+/* fill(carry) can only compute a result with an accumulator, and it has no time to give it. */
+static void test_carry_column(void **state)
+{
+    (void)state;
+    for (enum tsm_function fn = 0; fn < TSM_FUNCTIONS; fn++) {
+        const struct tsm_function_row *row = tsm_function_row(fn);
+        if (row->kind == TSM_KIND_TRANSFORM || row->kind == TSM_KIND_MATH || row->unfilled ||
+            row->carry != TSM_CARRY_RESULT)
+            continue;
+        assert_true(tsm_function_folds(fn));
+        assert_int_not_equal(tsm_accumulator_of(fn)->layout, TSM_LAYOUT_POINT);
     }
 }
 
@@ -215,6 +230,8 @@ static void test_other(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cut), cmocka_unit_test(test_other)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cut),
+                                       cmocka_unit_test(test_carry_column),
+                                       cmocka_unit_test(test_other)};
     return cmocka_run_group_tests(tests, make_values, NULL);
 }

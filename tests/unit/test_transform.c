@@ -170,7 +170,7 @@ static void take(void *ctx, int64_t t, union tsm_num v, uint64_t origin)
 static struct points transform(const struct tsm_transform_spec *spec, struct tsm_transform *t,
                                struct range range, const struct points *in)
 {
-    struct points out = {.type = tsm_transform_out(spec)};
+    struct points out = {.type = tsm_function_gives(spec->fn, spec->in)};
     struct tsm_err err = {0};
     tsm_transform_begin(t);
     for (size_t i = 0; i < in->n; i++) {
@@ -211,7 +211,7 @@ static void test_case(void **state)
     struct range range;
     struct tsm_transform_spec spec = parse_spec(c->spec, &range);
     struct points in = parse_points(c->in, spec.in),
-                  want = parse_points(c->out, tsm_transform_out(&spec));
+                  want = parse_points(c->out, tsm_function_gives(spec.fn, spec.in));
     struct tsm_transform *t = tsm_transform_new(&spec);
     char *expected = print(&want);
     for (int again = 0; again < 2; again++) { /* begin() forgets everything */

@@ -135,26 +135,10 @@ static void print_expression(struct tsm_buf *out, const struct node *n)
         tsm_buf_puts(out, "<nil>");
         return;
     }
-    switch (n->call->fn) {
-    case TSM_FN_COUNT:
-    case TSM_FN_SUM:
-    case TSM_FN_MEAN:
-    case TSM_FN_MIN:
-    case TSM_FN_MAX:
-    case TSM_FN_FIRST:
-    case TSM_FN_LAST:
-        name = n->call->count_distinct
-                   ? NULL
-                   : tsm_function_name(n->call->meter ? n->call->meter->fn : n->call->fn);
-        break;
-    case TSM_FN_TOP:
-    case TSM_FN_BOTTOM:
-        if (n->call->ntags)
-            name = n->call->fn == TSM_FN_TOP ? "max" : "min";
-        break;
-    default:
-        break;
-    }
+    if (n->call->ntags)
+        name = n->call->fn == TSM_FN_TOP ? "max" : "min";
+    else if (tsm_function_row(n->call->fn)->pushed_down && !n->call->count_distinct)
+        name = tsm_call_row(n->call)->name;
     if (name)
         tsm_buf_printf(out, "%s(", name);
     print_typed(out, n->call->field, n->call->arg);

@@ -31,14 +31,21 @@ bool tsm_fill_number(const struct tsm_expr *value, enum tsm_type type, union tsm
 
 static bool carry_value(const struct tsm_call *c, union tsm_num v, union tsm_num *out)
 {
+    enum tsm_function_carry how = tsm_call_row(c)->carry;
+    if (how == TSM_CARRY_NULL || !tsm_call_is_carried(c))
+        return false;
     *out = v;
-    if (c->fn == TSM_FN_COUNT)
-        out->i = 1;
-    else if (c->fn == TSM_FN_SPREAD || c->meter)
+    if (how == TSM_CARRY_RESULT) {
+        enum tsm_type type = tsm_type_of(c->arg);
+        uint8_t boolean = (uint8_t)v.u;
+        const void *one = type == TSM_STRING ? (const void *)v.s : &v;
+        *out = tsm_fold_all(c->fn, type, type == TSM_BOOLEAN ? &boolean : one, 1);
+    } else if (how == TSM_CARRY_ZERO) {
         out->u = 0;
-    else if (c->points == TSM_FLOAT && c->arg != TSM_DATA_FLOAT)
+    } else if (c->points == TSM_FLOAT && c->arg != TSM_DATA_FLOAT) {
         out->f = c->arg == TSM_DATA_INTEGER ? (double)v.i : (double)v.u;
-    return c->fn != TSM_FN_STDDEV && tsm_call_is_carried(c);
+    }
+    return true;
 }
 
 /* What fill(carry) gives the expected interval. False: nothing. */
@@ -89,7 +96,6 @@ void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
                            const struct tsm_agg_call *call, const struct tsm_agg_result *in)
 {
     const struct tsm_compiled *c = r->c;
-    enum tsm_function fn = call->call->fn;
     *s = (struct tsm_fill_stream){.r = r,
                                   .call = call->call,
                                   .lasts = call->call->lasts ? in->lasts : lasts_of(in),
@@ -97,11 +103,11 @@ void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
                                   .in = in,
                                   .fill = c->fill,
                                   .value = c->stmt->fill_value};
-    if (s->fill == TSM_FILL_NULL && fn == TSM_FN_COUNT) {
+    if (s->fill == TSM_FILL_NULL && tsm_call_row(call->call)->zero_if_empty) {
         s->fill = TSM_FILL_NUMBER;
         s->value = NULL;
     }
-    s->filling = c->interval && s->fill != TSM_FILL_NONE && tsm_call_is_filled(call->call) &&
+    s->filling = c->interval && s->fill != TSM_FILL_NONE && !tsm_call_row(call->call)->unfilled &&
                  (in->n || in->carried || s->lasts.n);
     /* How far a transform looks back depends on the other groups, so that must not add a series. */
     if (s->filling && call->call->has_from && c->stmt->fill == TSM_FILL_PREVIOUS)

@@ -20,8 +20,7 @@
 
 static bool folds(const struct tsm_call *c)
 {
-    return !c->count_distinct && c->fn != TSM_FN_SPREAD && c->fn != TSM_FN_STDDEV &&
-           (tsm_function_folds(c->fn) || c->ntags);
+    return !c->count_distinct && (tsm_function_row(c->fn)->pushed_down || c->ntags);
 }
 
 static bool asks_for_order(const struct tsm_run *r)
@@ -40,7 +39,7 @@ static bool has_too_many_moments(const struct tsm_run *r)
     const struct tsm_compiled *c = r->c;
     size_t calls = 0;
     for (size_t i = 0; i < r->shape->ncalls; i++)
-        calls += r->shape->calls[i].fn == TSM_FN_STDDEV;
+        calls += tsm_fold_has_moments(r->shape->calls[i].fn);
     if (!calls || !c->interval || !(r->subqueries || r->q->opt->source))
         return false;
     __int128 range = c->tmin > TSM_TIME_MIN ? (__int128)c->tmax - c->tmin : OPEN_DAYS * TSM_DAY;

@@ -1,52 +1,97 @@
 /* query/expr/function_table.c: the table of functions. */
 #include "query/expr/function_table.h"
 
+#include "query/expr/functions.h"
 #include "base/banned.h"
+
+static union tsm_num sum(enum tsm_type type, const struct tsm_partial *p)
+{
+    return type == TSM_FLOAT ? (union tsm_num){.f = tsm_exact_value(&p->sum)} : p->v;
+}
+
+static union tsm_num mean(enum tsm_type type, const struct tsm_partial *p)
+{
+    (void)type;
+    return (union tsm_num){.f = tsm_exact_value(&p->sum) / (double)p->n};
+}
+
+static union tsm_num spread(enum tsm_type type, const struct tsm_partial *p)
+{
+    return type == TSM_FLOAT ? (union tsm_num){.f = p->x.hi.f - p->v.f}
+                             : (union tsm_num){.u = p->x.hi.u - p->v.u};
+}
+
+static union tsm_num stddev(enum tsm_type type, const struct tsm_partial *p)
+{
+    (void)type;
+    return (union tsm_num){.f = tsm_moments_deviation(&p->moments)};
+}
 
 #define ALL .unsigneds = true, .booleans = true, .strings = true
 #define NUMBERS .unsigneds = true
 #define NUMBERS_BOOLEANS .unsigneds = true, .booleans = true
 
-static const struct tsm_function_row table[TSM_FUNCTIONS] = {
-    [TSM_FN_COUNT] = {"count", TSM_KIND_AGGREGATE, TSM_ARGS_COUNT, TSM_RESULT_INTEGER, ALL},
-    [TSM_FN_SUM] = {"sum", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME, NUMBERS},
-    [TSM_FN_MEAN] = {"mean", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, NUMBERS},
-    [TSM_FN_MIN] = {"min", TSM_KIND_SELECTOR, TSM_ARGS_FIELD, TSM_RESULT_SAME, NUMBERS_BOOLEANS},
-    [TSM_FN_MAX] = {"max", TSM_KIND_SELECTOR, TSM_ARGS_FIELD, TSM_RESULT_SAME, NUMBERS_BOOLEANS},
-    [TSM_FN_FIRST] = {"first", TSM_KIND_SELECTOR, TSM_ARGS_FIELD, TSM_RESULT_SAME, ALL},
-    [TSM_FN_LAST] = {"last", TSM_KIND_SELECTOR, TSM_ARGS_FIELD, TSM_RESULT_SAME, ALL},
-    [TSM_FN_SPREAD] = {"spread", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME, NUMBERS},
-    [TSM_FN_STDDEV] = {"stddev", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, NUMBERS},
-    [TSM_FN_MEDIAN] = {"median", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, NUMBERS},
-    [TSM_FN_MODE] = {"mode", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME, ALL},
+const struct tsm_function_row tsm_function_table[TSM_FUNCTIONS] = {
+    [TSM_FN_COUNT] = {"count", TSM_KIND_AGGREGATE, TSM_ARGS_COUNT, TSM_RESULT_INTEGER, ALL,
+                      .accumulator = TSM_ACC_COUNT, .zero_if_empty = true, .pushed_down = true},
+    [TSM_FN_SUM] = {"sum", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME, NUMBERS,
+                    .accumulator = TSM_ACC_SUM, .finish = sum, .carry = TSM_CARRY_VALUE,
+                    .pushed_down = true},
+    [TSM_FN_MEAN] = {"mean", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, NUMBERS,
+                     .accumulator = TSM_ACC_EXACT_SUM, .finish = mean, .carry = TSM_CARRY_VALUE,
+                     .pushed_down = true},
+    [TSM_FN_MIN] = {"min", TSM_KIND_SELECTOR, TSM_ARGS_FIELD, TSM_RESULT_SAME, NUMBERS_BOOLEANS,
+                    .accumulator = TSM_ACC_MIN, .carry = TSM_CARRY_VALUE, .pushed_down = true},
+    [TSM_FN_MAX] = {"max", TSM_KIND_SELECTOR, TSM_ARGS_FIELD, TSM_RESULT_SAME, NUMBERS_BOOLEANS,
+                    .accumulator = TSM_ACC_MAX, .carry = TSM_CARRY_VALUE, .pushed_down = true},
+    [TSM_FN_FIRST] = {"first", TSM_KIND_SELECTOR, TSM_ARGS_FIELD, TSM_RESULT_SAME, ALL,
+                      .accumulator = TSM_ACC_FIRST, .carry = TSM_CARRY_VALUE, .pushed_down = true},
+    [TSM_FN_LAST] = {"last", TSM_KIND_SELECTOR, TSM_ARGS_FIELD, TSM_RESULT_SAME, ALL,
+                     .accumulator = TSM_ACC_LAST, .carry = TSM_CARRY_VALUE, .pushed_down = true},
+    [TSM_FN_SPREAD] = {"spread", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME, NUMBERS,
+                       .accumulator = TSM_ACC_RANGE, .finish = spread, .carry = TSM_CARRY_ZERO},
+    [TSM_FN_STDDEV] = {"stddev", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, NUMBERS,
+                       .accumulator = TSM_ACC_MOMENTS, .finish = stddev, .carry = TSM_CARRY_NULL},
+    [TSM_FN_MEDIAN] = {"median", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, NUMBERS,
+                       .carry = TSM_CARRY_VALUE, .sorts = true},
+    [TSM_FN_MODE] = {"mode", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME, ALL,
+                     .carry = TSM_CARRY_VALUE, .sorts = true},
     [TSM_FN_PERCENTILE] = {"percentile", TSM_KIND_SELECTOR, TSM_ARGS_PERCENTILE, TSM_RESULT_SAME,
-                           NUMBERS},
-    [TSM_FN_DISTINCT] = {"distinct", TSM_KIND_AGGREGATE, TSM_ARGS_DISTINCT, TSM_RESULT_SAME, ALL},
-    [TSM_FN_TOP] = {"top", TSM_KIND_SELECTOR, TSM_ARGS_TOP, TSM_RESULT_SAME, NUMBERS},
-    [TSM_FN_BOTTOM] = {"bottom", TSM_KIND_SELECTOR, TSM_ARGS_TOP, TSM_RESULT_SAME, NUMBERS},
-    [TSM_FN_SUM_HLL] = {"sum_hll", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_STRING, ALL},
+                           NUMBERS, .carry = TSM_CARRY_VALUE, .sorts = true, .gaps = true},
+    [TSM_FN_DISTINCT] = {"distinct", TSM_KIND_AGGREGATE, TSM_ARGS_DISTINCT, TSM_RESULT_SAME, ALL,
+                         .unfilled = true},
+    [TSM_FN_TOP] = {"top", TSM_KIND_SELECTOR, TSM_ARGS_TOP, TSM_RESULT_SAME, NUMBERS,
+                    .unfilled = true},
+    [TSM_FN_BOTTOM] = {"bottom", TSM_KIND_SELECTOR, TSM_ARGS_TOP, TSM_RESULT_SAME, NUMBERS,
+                       .unfilled = true},
+    [TSM_FN_SUM_HLL] = {"sum_hll", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_STRING, ALL,
+                        .carry = TSM_CARRY_NEVER},
     [TSM_FN_INCREASE] = {"increase", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, NUMBERS,
-                         .before = true},
+                         .before = true, .meter = true, .carry = TSM_CARRY_ZERO},
     [TSM_FN_TIME_WEIGHTED_MEAN] = {"time_weighted_mean", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD,
-                                   TSM_RESULT_FLOAT, NUMBERS_BOOLEANS, .before = true},
-    [TSM_FN_RAW] = {"", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME, ALL},
+                                   TSM_RESULT_FLOAT, NUMBERS_BOOLEANS, .before = true,
+                                   .meter = true, .carry = TSM_CARRY_NEVER},
+    [TSM_FN_RAW] = {"", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME, ALL, .unfilled = true},
 
 #define STREAM(fn, text, shape, type, extends, ...) \
     [TSM_FN_##fn] = {text, TSM_KIND_TRANSFORM, shape, type, .before = extends, __VA_ARGS__}
 
-    STREAM(DERIVATIVE, "derivative", TSM_ARGS_STREAM_UNIT, TSM_RESULT_FLOAT, true, NUMBERS),
+    STREAM(DERIVATIVE, "derivative", TSM_ARGS_STREAM_UNIT, TSM_RESULT_FLOAT, true, NUMBERS,
+           .pairs = true),
     STREAM(NON_NEGATIVE_DERIVATIVE, "non_negative_derivative", TSM_ARGS_STREAM_UNIT,
-           TSM_RESULT_FLOAT, true, NUMBERS, .iterator = "derivative"),
-    STREAM(DIFFERENCE, "difference", TSM_ARGS_STREAM, TSM_RESULT_SAME, true, NUMBERS),
+           TSM_RESULT_FLOAT, true, NUMBERS, .iterator = "derivative", .pairs = true, .drops = true),
+    STREAM(DIFFERENCE, "difference", TSM_ARGS_STREAM, TSM_RESULT_SAME, true, NUMBERS,
+           .pairs = true),
     STREAM(NON_NEGATIVE_DIFFERENCE, "non_negative_difference", TSM_ARGS_STREAM, TSM_RESULT_SAME,
-           true, NUMBERS, .iterator = "difference"),
+           true, NUMBERS, .iterator = "difference", .pairs = true, .drops = true),
     STREAM(MOVING_AVERAGE, "moving_average", TSM_ARGS_STREAM_POINTS, TSM_RESULT_FLOAT, true,
            NUMBERS, .iterator = "moving average"),
     STREAM(CUMULATIVE_SUM, "cumulative_sum", TSM_ARGS_STREAM, TSM_RESULT_SAME, false, NUMBERS,
            .iterator = "cumulative sum"),
-    STREAM(ELAPSED, "elapsed", TSM_ARGS_STREAM_UNIT, TSM_RESULT_INTEGER, true, ALL),
+    STREAM(ELAPSED, "elapsed", TSM_ARGS_STREAM_UNIT, TSM_RESULT_INTEGER, true, ALL, .pairs = true),
     STREAM(COUNT_HLL, "count_hll", TSM_ARGS_SKETCH, TSM_RESULT_UNSIGNED, false, .strings = true),
-    STREAM(INTEGRAL, "integral", TSM_ARGS_INTEGRAL, TSM_RESULT_FLOAT, false, NUMBERS),
+    STREAM(INTEGRAL, "integral", TSM_ARGS_INTEGRAL, TSM_RESULT_FLOAT, false, NUMBERS,
+           .unfilled = true),
     STREAM(SAMPLE, "sample", TSM_ARGS_SAMPLE, TSM_RESULT_SAME, false, ALL),
     STREAM(HOLT_WINTERS, "holt_winters", TSM_ARGS_SEASON, TSM_RESULT_FLOAT, false,
            .iterator = "elapsed"),
@@ -101,19 +146,14 @@ static const struct tsm_function_row table[TSM_FUNCTIONS] = {
 enum tsm_function tsm_function_find(struct tsm_str name)
 {
     for (int i = 0; i < TSM_FUNCTIONS && name.n; i++)
-        if (tsm_str_eq(name, tsm_str_of(table[i].name)))
+        if (tsm_str_eq(name, tsm_str_of(tsm_function_table[i].name)))
             return (enum tsm_function)i;
     return TSM_FUNCTIONS;
 }
 
-const struct tsm_function_row *tsm_function_row(enum tsm_function fn)
-{
-    return &table[fn];
-}
-
 const char *tsm_function_name(enum tsm_function fn)
 {
-    return table[fn].name;
+    return tsm_function_table[fn].name;
 }
 
 bool tsm_function_row_takes(const struct tsm_function_row *row, enum tsm_data_type type)
@@ -145,13 +185,13 @@ enum tsm_data_type tsm_function_row_gives(const struct tsm_function_row *row,
 
 bool tsm_function_selects(enum tsm_function fn)
 {
-    return table[fn].kind == TSM_KIND_SELECTOR || fn == TSM_FN_SAMPLE;
+    return tsm_function_table[fn].kind == TSM_KIND_SELECTOR || fn == TSM_FN_SAMPLE;
 }
 
 bool tsm_function_is_math(struct tsm_str name)
 {
     enum tsm_function fn = tsm_function_find(name);
-    return fn != TSM_FUNCTIONS && table[fn].kind == TSM_KIND_MATH;
+    return fn != TSM_FUNCTIONS && tsm_function_table[fn].kind == TSM_KIND_MATH;
 }
 
 bool tsm_expr_is_math(const struct tsm_expr *e)

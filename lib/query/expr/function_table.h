@@ -1,9 +1,11 @@
 /*
- * query/expr/function_table.h: a table of InfluxQL's functions: their arguments and results.
+ * query/expr/function_table.h: the table of InfluxQL's functions. The planner, the executor and the
+ * requests between machines read a function's properties from its row.
  */
 #ifndef TSM_QUERY_FUNCTION_TABLE_H
 #define TSM_QUERY_FUNCTION_TABLE_H
 
+#include "codec/values.h"
 #include "influxql/ast.h"
 
 enum tsm_function {
@@ -113,6 +115,32 @@ enum tsm_function_result {
     TSM_RESULT_STRING,
 };
 
+/* What a function accumulates for each interval. query/expr/functions.c has the code of each. */
+enum tsm_accumulator {
+    TSM_ACC_NONE, /* the function needs the values themselves */
+    TSM_ACC_COUNT,
+    TSM_ACC_SUM,       /* integers wrap around; floats use TSM_ACC_EXACT_SUM */
+    TSM_ACC_EXACT_SUM, /* the sum without rounding, and the count */
+    TSM_ACC_MIN,
+    TSM_ACC_MAX,
+    TSM_ACC_FIRST,
+    TSM_ACC_LAST,
+    TSM_ACC_RANGE,   /* the smallest and the largest value */
+    TSM_ACC_MOMENTS, /* the count, the sum and the sum of squares */
+};
+
+/* What fill(carry) makes of the last value before an empty interval. */
+enum tsm_function_carry {
+    TSM_CARRY_RESULT, /* the function's result for this value alone */
+    TSM_CARRY_VALUE,  /* the value itself, which saves computing that result */
+    TSM_CARRY_ZERO,
+    TSM_CARRY_NULL,  /* one value is too few for a result */
+    TSM_CARRY_NEVER, /* the value is not even looked for */
+};
+
+union tsm_num;
+struct tsm_partial;
+
 struct tsm_function_row {
     const char *name;
     enum tsm_function_kind kind;
@@ -123,11 +151,31 @@ struct tsm_function_row {
     bool needs_hold;      /* the hold period must not be 0 */
     bool before;          /* also reads the interval before the first one of the answer */
     const char *iterator; /* its name in influxd's errors; NULL: the same name */
+
+    /* With an accumulator, partial results are merged between series, threads and machines. */
+    enum tsm_accumulator accumulator;
+    /* Makes the result from the accumulator of values of this type. NULL: the result is p->v. */
+    union tsm_num (*finish)(enum tsm_type type, const struct tsm_partial *p);
+    enum tsm_function_carry carry;
+    bool zero_if_empty; /* fill(null) gives 0 */
+    bool unfilled;      /* fill() does not apply: an empty interval has no row */
+    bool gaps;          /* an interval can have values, but no point */
+    bool sorts;         /* the result is taken from the sorted values of an interval */
+    bool pushed_down;   /* influxd computes it in each shard, from points in any order */
+    bool meter;         /* it follows each series through time (query/plan/meter.h) */
+    bool pairs;         /* the transform compares each point with the one before */
+    bool drops;         /* the transform leaves out negative results */
 };
+
+extern const struct tsm_function_row tsm_function_table[TSM_FUNCTIONS];
+
+static inline const struct tsm_function_row *tsm_function_row(enum tsm_function fn)
+{
+    return &tsm_function_table[fn];
+}
 
 /* TSM_FUNCTIONS: there is no such function. */
 enum tsm_function tsm_function_find(struct tsm_str name);
-const struct tsm_function_row *tsm_function_row(enum tsm_function fn); /* not of TSM_FUNCTIONS */
 const char *tsm_function_name(enum tsm_function fn);
 /* Whether the function takes values of this type. For the types of fields, not for tags. */
 bool tsm_function_row_takes(const struct tsm_function_row *row, enum tsm_data_type type);
@@ -135,11 +183,6 @@ bool tsm_function_row_takes(const struct tsm_function_row *row, enum tsm_data_ty
 enum tsm_data_type tsm_function_row_gives(const struct tsm_function_row *row,
                                           enum tsm_data_type type);
 bool tsm_function_selects(enum tsm_function fn);
-/* Whether influxd fills in intervals without a point for this function. */
-static inline bool tsm_function_is_filled(enum tsm_function fn)
-{
-    return fn != TSM_FN_DISTINCT && fn != TSM_FN_TOP && fn != TSM_FN_BOTTOM && fn != TSM_FN_RAW;
-}
 /* Whether a call is one of the mathematical functions. influxd's planner does not count them as
  * calls. */
 bool tsm_function_is_math(struct tsm_str name);

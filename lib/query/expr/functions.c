@@ -15,28 +15,10 @@ bool tsm_function_takes(enum tsm_function fn, enum tsm_type type)
     return tsm_function_row_takes(tsm_function_row(fn), types[type]);
 }
 
-bool tsm_function_folds(enum tsm_function fn)
+enum tsm_type tsm_function_gives(enum tsm_function fn, enum tsm_type type)
 {
-    return fn <= TSM_FN_STDDEV;
-}
-
-bool tsm_function_needs_order(enum tsm_function fn, bool visible)
-{
-    switch (fn) {
-    case TSM_FN_COUNT:
-    case TSM_FN_SUM:
-    case TSM_FN_MEAN:
-    case TSM_FN_SPREAD:
-    case TSM_FN_STDDEV:
-        return false;
-    case TSM_FN_MIN:
-    case TSM_FN_MAX:
-    case TSM_FN_FIRST:
-    case TSM_FN_LAST:
-        return visible;
-    default:
-        return true;
-    }
+    enum tsm_data_type own = tsm_function_row_gives(tsm_function_row(fn), TSM_DATA_UNKNOWN);
+    return own == TSM_DATA_UNKNOWN ? type : tsm_type_of(own);
 }
 
 static const struct tsm_str *keep_string(struct tsm_arena *a, struct tsm_str s)
@@ -119,31 +101,21 @@ static void add_float(struct tsm_partial *p, const int64_t *t, const void *v, si
     p->n += n;
 }
 
-static void add_integers(struct tsm_partial *p, const void *v, size_t n, bool is_signed,
-                         struct tsm_arena *a)
-{
-    int64_t high;
-    uint64_t low;
-    tsm_sum_integers(v, n, is_signed, &high, &low);
-    tsm_exact_add_integer(&p->sum, high, low, a);
-    p->n += n;
-}
+#define ADD_EXACT(name, is_signed)                                                                 \
+    static void name(struct tsm_partial *p, const int64_t *t, const void *v, size_t n, bool fresh, \
+                     struct tsm_arena *a)                                                          \
+    {                                                                                              \
+        int64_t high;                                                                              \
+        uint64_t low;                                                                              \
+        UNUSED(t);                                                                                 \
+        begin_sum(p, fresh);                                                                       \
+        tsm_sum_integers(v, n, is_signed, &high, &low);                                            \
+        tsm_exact_add_integer(&p->sum, high, low, a);                                              \
+        p->n += n;                                                                                 \
+    }
 
-static void add_mean_integer(struct tsm_partial *p, const int64_t *t, const void *v, size_t n,
-                             bool fresh, struct tsm_arena *a)
-{
-    UNUSED(t);
-    begin_sum(p, fresh);
-    add_integers(p, v, n, true, a);
-}
-
-static void add_mean_unsigned(struct tsm_partial *p, const int64_t *t, const void *v, size_t n,
-                              bool fresh, struct tsm_arena *a)
-{
-    UNUSED(t);
-    begin_sum(p, fresh);
-    add_integers(p, v, n, false, a);
-}
+ADD_EXACT(add_mean_integer, true)
+ADD_EXACT(add_mean_unsigned, false)
 
 /* Time ascends, so a later value that is equal never replaces the first one. */
 #define ADD_EXTREME(name, type, member, BETTER, find, value_type)                           \
@@ -226,31 +198,40 @@ ADD_END(word, uint64_t, STORE_WORD)
 ADD_END(boolean, uint8_t, STORE_WORD)
 ADD_END(string, struct tsm_str, STORE_STRING)
 
-tsm_fold_add *tsm_fold_adder(enum tsm_function fn, enum tsm_type type)
-{
-    static tsm_fold_add *const table[][TSM_TYPES] = {
-        /* float, integer, boolean, string, unsigned */
-        [TSM_FN_COUNT] = {add_count, add_count, add_count, add_count, add_count},
-        [TSM_FN_SUM] = {add_float, add_sum_integer, NULL, NULL, add_sum_integer},
-        [TSM_FN_MEAN] = {add_float, add_mean_integer, NULL, NULL, add_mean_unsigned},
-        [TSM_FN_MIN] = {add_min_float, add_min_integer, add_min_boolean, NULL, add_min_unsigned},
-        [TSM_FN_MAX] = {add_max_float, add_max_integer, add_max_boolean, NULL, add_max_unsigned},
-        [TSM_FN_FIRST] = {first_word, first_word, first_boolean, first_string, first_word},
-        [TSM_FN_LAST] = {last_word, last_word, last_boolean, last_string, last_word},
-        [TSM_FN_SPREAD] = {add_spread_float, add_spread_integer, NULL, NULL, add_spread_unsigned},
-        [TSM_FN_STDDEV] = {add_stddev_float, add_stddev_integer, NULL, NULL, add_stddev_unsigned},
-    };
-    return table[fn][type];
-}
+const struct tsm_accumulator_row tsm_accumulator_table[] = {
+    [TSM_ACC_COUNT] = {TSM_LAYOUT_COUNT, TSM_USES_TOTALS,
+                       .add = {add_count, add_count, add_count, add_count, add_count}},
+    [TSM_ACC_SUM] = {TSM_LAYOUT_WORD, TSM_USES_TOTALS,
+                     .add = {add_float, add_sum_integer, NULL, NULL, add_sum_integer}},
+    [TSM_ACC_EXACT_SUM] = {TSM_LAYOUT_SUM, TSM_USES_TOTALS,
+                           .add = {add_float, add_mean_integer, NULL, NULL, add_mean_unsigned}},
+    [TSM_ACC_MIN] = {TSM_LAYOUT_POINT, TSM_USES_TOTALS,
+                     .add = {add_min_float, add_min_integer, add_min_boolean, NULL,
+                             add_min_unsigned}},
+    [TSM_ACC_MAX] = {TSM_LAYOUT_POINT, TSM_USES_TOTALS,
+                     .add = {add_max_float, add_max_integer, add_max_boolean, NULL,
+                             add_max_unsigned}},
+    [TSM_ACC_FIRST] = {TSM_LAYOUT_POINT, TSM_USES_ENDS,
+                       .add = {first_word, first_word, first_boolean, first_string, first_word}},
+    [TSM_ACC_LAST] = {TSM_LAYOUT_POINT, TSM_USES_ENDS,
+                      .add = {last_word, last_word, last_boolean, last_string, last_word}},
+    [TSM_ACC_RANGE] = {TSM_LAYOUT_PAIR, TSM_USES_TOTALS,
+                       .add = {add_spread_float, add_spread_integer, NULL, NULL,
+                               add_spread_unsigned}},
+    [TSM_ACC_MOMENTS] = {TSM_LAYOUT_MOMENTS, TSM_USES_NO_SUMMARY,
+                         .add = {add_stddev_float, add_stddev_integer, NULL, NULL,
+                                 add_stddev_unsigned}},
+};
 
 bool tsm_fold_chooses(enum tsm_function fn, enum tsm_type type, const void *v, size_t n,
                       size_t *chosen)
 {
-    *chosen = fn == TSM_FN_MIN    ? tsm_find_min(type, v, n)
-              : fn == TSM_FN_MAX  ? tsm_find_max(type, v, n)
-              : fn == TSM_FN_LAST ? n - 1
-                                  : 0;
-    return fn == TSM_FN_MIN || fn == TSM_FN_MAX || fn == TSM_FN_FIRST || fn == TSM_FN_LAST;
+    enum tsm_accumulator kind = tsm_function_row(fn)->accumulator;
+    *chosen = kind == TSM_ACC_MIN    ? tsm_find_min(type, v, n)
+              : kind == TSM_ACC_MAX  ? tsm_find_max(type, v, n)
+              : kind == TSM_ACC_LAST ? n - 1
+                                     : 0;
+    return tsm_accumulator_table[kind].layout == TSM_LAYOUT_POINT;
 }
 
 /* ---- joining points -------------------------------------------------------------------------- */
@@ -270,41 +251,41 @@ static bool comes_first(enum tsm_type type, const struct tsm_partial *acc,
 bool tsm_join(enum tsm_function fn, enum tsm_type type, struct tsm_partial *acc,
               const struct tsm_partial *p, bool fresh, struct tsm_arena *a)
 {
-    bool better;
-    switch (fn) {
-    case TSM_FN_COUNT:
-        acc->v.i = (fresh ? 0 : acc->v.i) + p->v.i;
+    enum tsm_accumulator kind = tsm_fold_kind(fn, type);
+    bool better = false;
+    switch (kind) {
+    case TSM_ACC_NONE:
+        break;
+    case TSM_ACC_COUNT:
+    case TSM_ACC_SUM:
+        acc->v.u = (fresh ? 0 : acc->v.u) + p->v.u;
         return false;
-    case TSM_FN_SUM:
-    case TSM_FN_MEAN:
-        if (fn == TSM_FN_SUM && type != TSM_FLOAT) {
-            acc->v.u = (fresh ? 0 : acc->v.u) + p->v.u;
-            return false;
-        }
+    case TSM_ACC_EXACT_SUM:
         begin_sum(acc, fresh);
         tsm_exact_join(&acc->sum, &p->sum, a);
         acc->n += p->n;
         return false;
-    case TSM_FN_STDDEV:
+    case TSM_ACC_MOMENTS:
         if (fresh)
             acc->moments = (struct tsm_moments){0};
         tsm_moments_join(&acc->moments, &p->moments, a);
         return false;
-    case TSM_FN_SPREAD:
+    case TSM_ACC_RANGE:
         if (fresh || tsm_num_less(type, p->v, acc->v))
             acc->v = p->v;
         if (fresh || tsm_num_less(type, acc->x.hi, p->x.hi))
             acc->x.hi = p->x.hi;
         return false;
-    case TSM_FN_MIN:
-    case TSM_FN_MAX:
+    case TSM_ACC_MIN:
+    case TSM_ACC_MAX:
         better = fresh ||
-                 (fn == TSM_FN_MIN ? tsm_num_less(type, p->v, acc->v)
-                                   : tsm_num_less(type, acc->v, p->v)) ||
+                 (kind == TSM_ACC_MIN ? tsm_num_less(type, p->v, acc->v)
+                                      : tsm_num_less(type, acc->v, p->v)) ||
                  (tsm_num_equal(type, p->v, acc->v) && p->x.t < acc->x.t);
         break;
-    default:
-        better = fresh || comes_first(type, acc, p, fn == TSM_FN_LAST);
+    case TSM_ACC_FIRST:
+    case TSM_ACC_LAST:
+        better = fresh || comes_first(type, acc, p, kind == TSM_ACC_LAST);
         break;
     }
     if (better)
@@ -316,12 +297,11 @@ bool tsm_join(enum tsm_function fn, enum tsm_type type, struct tsm_partial *acc,
 
 bool tsm_summary_answers(enum tsm_function fn, enum tsm_type type, const struct tsm_summary *s)
 {
-    if (fn == TSM_FN_COUNT)
+    enum tsm_accumulator kind = tsm_fold_kind(fn, type);
+    if (kind == TSM_ACC_COUNT)
         return true;
-    if (fn == TSM_FN_STDDEV)
-        return false;
-    return type != TSM_STRING && !(type == TSM_FLOAT && (fn == TSM_FN_SUM || fn == TSM_FN_MEAN) &&
-                                   isnan(s->sum.parts[0]));
+    return tsm_accumulator_table[kind].summary != TSM_USES_NO_SUMMARY && type != TSM_STRING &&
+           !(type == TSM_FLOAT && kind == TSM_ACC_EXACT_SUM && isnan(s->sum.parts[0]));
 }
 
 void tsm_fold_summary(enum tsm_function fn, enum tsm_type type, struct tsm_partial *p,
@@ -329,32 +309,33 @@ void tsm_fold_summary(enum tsm_function fn, enum tsm_type type, struct tsm_parti
                       struct tsm_arena *a)
 {
     struct tsm_partial one = {0};
-    switch (fn) {
-    case TSM_FN_COUNT:
+    enum tsm_accumulator kind = tsm_fold_kind(fn, type);
+    switch (kind) {
+    case TSM_ACC_COUNT:
         one.v.u = s->n;
         break;
-    case TSM_FN_SUM:
-    case TSM_FN_MEAN:
+    case TSM_ACC_SUM:
+        one.v.u = s->sum.whole.low;
+        break;
+    case TSM_ACC_EXACT_SUM:
         one.n = s->n;
         if (type == TSM_FLOAT)
             tsm_exact_add(&one.sum, s->sum.parts, TSM_SUMMARY_PARTS, a);
-        else if (fn == TSM_FN_MEAN)
-            tsm_exact_add_integer(&one.sum, s->sum.whole.high, s->sum.whole.low, a);
         else
-            one.v.u = s->sum.whole.low;
+            tsm_exact_add_integer(&one.sum, s->sum.whole.high, s->sum.whole.low, a);
         break;
-    case TSM_FN_MIN:
-    case TSM_FN_MAX:
-        one.v.u = fn == TSM_FN_MIN ? s->min : s->max;
-        one.x.t = fn == TSM_FN_MIN ? s->min_time : s->max_time;
+    case TSM_ACC_MIN:
+    case TSM_ACC_MAX:
+        one.v.u = kind == TSM_ACC_MIN ? s->min : s->max;
+        one.x.t = kind == TSM_ACC_MIN ? s->min_time : s->max_time;
         break;
-    case TSM_FN_SPREAD:
+    case TSM_ACC_RANGE:
         one.v.u = s->min;
         one.x.hi.u = s->max;
         break;
     default:
-        one.v.u = fn == TSM_FN_FIRST ? s->first : s->last;
-        one.x.t = fn == TSM_FN_FIRST ? tmin : tmax;
+        one.v.u = kind == TSM_ACC_FIRST ? s->first : s->last;
+        one.x.t = kind == TSM_ACC_FIRST ? tmin : tmax;
         break;
     }
     tsm_join(fn, type, p, &one, fresh, a);
@@ -364,18 +345,16 @@ void tsm_fold_summary(enum tsm_function fn, enum tsm_type type, struct tsm_parti
 
 union tsm_num tsm_fold_value(enum tsm_function fn, enum tsm_type type, const struct tsm_partial *p)
 {
-    if (fn == TSM_FN_MEAN)
-        return (union tsm_num){.f = tsm_exact_value(&p->sum) / (double)p->n};
-    if (fn == TSM_FN_SUM && type == TSM_FLOAT)
-        return (union tsm_num){.f = tsm_exact_value(&p->sum)};
-    if (fn == TSM_FN_STDDEV)
-        return (union tsm_num){.f = tsm_moments_deviation(&p->moments)};
-    union tsm_num v = p->v;
-    if (fn == TSM_FN_SPREAD) {
-        if (type == TSM_FLOAT)
-            v.f = p->x.hi.f - p->v.f;
-        else
-            v.u = p->x.hi.u - p->v.u;
-    }
-    return v;
+    const struct tsm_function_row *row = tsm_function_row(fn);
+    return row->finish ? row->finish(type, p) : p->v;
+}
+
+union tsm_num tsm_fold_all(enum tsm_function fn, enum tsm_type type, const void *v, size_t n)
+{
+    struct tsm_partial p;
+    struct tsm_arena a = {0};
+    tsm_accumulator_of(fn)->add[type](&p, NULL, v, n, true, &a);
+    union tsm_num out = tsm_fold_value(fn, type, &p);
+    tsm_arena_release(&a);
+    return out;
 }

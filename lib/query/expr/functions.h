@@ -1,6 +1,6 @@
 /*
- * query/expr/functions.h: count, sum, mean, min, max, first, last, spread and stddev. They reduce
- * the values of a series to one point for each interval, and join the points of several series.
+ * query/expr/functions.h: the accumulators of aggregate functions. They reduce (fold) the values
+ * of a series to one point for each interval, and join the points of several series.
  *
  * Where several points are equal, the choice is influxd's (query/call_iterator.go, functions.go).
  * Sums are exact (base/exact.h), so the order in which points are joined does not matter. In
@@ -41,17 +41,56 @@ struct tsm_partial {
 
 /* Whether the function takes values of this type at all. */
 bool tsm_function_takes(enum tsm_function fn, enum tsm_type type);
-/* Whether it is one of the functions above. */
-bool tsm_function_folds(enum tsm_function fn);
-/* Whether the result can depend on the order in which points are joined. visible: the answer shows
- * what stands beside a point. */
-bool tsm_function_needs_order(enum tsm_function fn, bool visible);
+/* The type of the function's result for values of this type. */
+enum tsm_type tsm_function_gives(enum tsm_function fn, enum tsm_type type);
 
 /* Adds n values to p, ascending in time. fresh: p has no values yet, and its content is ignored. v
  * points to values of the function's type. A string that p keeps is copied to the arena. */
 typedef void tsm_fold_add(struct tsm_partial *p, const int64_t *t, const void *v, size_t n,
                           bool fresh, struct tsm_arena *a);
-tsm_fold_add *tsm_fold_adder(enum tsm_function fn, enum tsm_type type);
+
+/* Which members of struct tsm_partial an accumulator uses. The layout also decides how it is sent
+ * to other machines (query/exec/aggregate/state.h). */
+enum tsm_layout {
+    TSM_LAYOUT_WORD,    /* v, of the type of the values */
+    TSM_LAYOUT_COUNT,   /* v.i */
+    TSM_LAYOUT_POINT,   /* v and x.t: one of the points, chosen by a selector */
+    TSM_LAYOUT_PAIR,    /* v and x.hi, of the type of the values */
+    TSM_LAYOUT_SUM,     /* sum and n */
+    TSM_LAYOUT_MOMENTS, /* moments; these are large, so values may be kept instead */
+};
+
+/* The part of a block's summary that can replace its values. tsm_reader_skim() gives the totals. */
+enum tsm_summary_use { TSM_USES_NO_SUMMARY, TSM_USES_TOTALS, TSM_USES_ENDS };
+
+struct tsm_accumulator_row {
+    enum tsm_layout layout;
+    enum tsm_summary_use summary;
+    tsm_fold_add *add[TSM_TYPES]; /* for floats, integers, booleans, strings and unsigned ones */
+};
+extern const struct tsm_accumulator_row tsm_accumulator_table[];
+
+static inline const struct tsm_accumulator_row *tsm_accumulator_of(enum tsm_function fn)
+{
+    return &tsm_accumulator_table[tsm_function_row(fn)->accumulator];
+}
+
+static inline bool tsm_function_folds(enum tsm_function fn)
+{
+    return tsm_function_row(fn)->accumulator != TSM_ACC_NONE;
+}
+
+static inline bool tsm_fold_has_moments(enum tsm_function fn)
+{
+    return tsm_accumulator_of(fn)->layout == TSM_LAYOUT_MOMENTS;
+}
+
+/* The accumulator that the function uses for values of this type. */
+static inline enum tsm_accumulator tsm_fold_kind(enum tsm_function fn, enum tsm_type type)
+{
+    enum tsm_accumulator kind = tsm_function_row(fn)->accumulator;
+    return kind == TSM_ACC_SUM && type == TSM_FLOAT ? TSM_ACC_EXACT_SUM : kind;
+}
 
 /* For min, max, first and last: finds the one of n values that is enough for the adder. False: the
  * function needs all values, but no times. */
@@ -73,6 +112,8 @@ void tsm_fold_summary(enum tsm_function fn, enum tsm_type type, struct tsm_parti
 
 /* The result of the function. */
 union tsm_num tsm_fold_value(enum tsm_function fn, enum tsm_type type, const struct tsm_partial *p);
+/* The result of the function for n > 0 values. It must be a number, and not depend on times. */
+union tsm_num tsm_fold_all(enum tsm_function fn, enum tsm_type type, const void *v, size_t n);
 
 /* Value i of an array of values of this type. If it is a string, *text gets a copy. */
 union tsm_num tsm_num_at(enum tsm_type type, const void *v, size_t i, struct tsm_arena *text);

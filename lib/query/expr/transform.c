@@ -286,23 +286,6 @@ void tsm_transform_free(struct tsm_transform *t)
     tsm_free(t);
 }
 
-enum tsm_type tsm_transform_out(const struct tsm_transform_spec *spec)
-{
-    switch (spec->fn) {
-    case TSM_FN_ELAPSED:
-        return TSM_INTEGER;
-    case TSM_FN_COUNT_HLL:
-        return TSM_UNSIGNED;
-    case TSM_FN_DIFFERENCE:
-    case TSM_FN_NON_NEGATIVE_DIFFERENCE:
-    case TSM_FN_CUMULATIVE_SUM:
-    case TSM_FN_SAMPLE:
-        return spec->in;
-    default:
-        return TSM_FLOAT;
-    }
-}
-
 void tsm_transform_begin(struct tsm_transform *t)
 {
     t->n = 0;

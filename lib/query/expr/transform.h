@@ -41,9 +41,6 @@ struct tsm_transform;
 
 struct tsm_transform *tsm_transform_new(const struct tsm_transform_spec *spec);
 void tsm_transform_free(struct tsm_transform *t);
-/* The type of the result: integer for elapsed; the type of the input for difference, cumulative_sum
- * and sample; else float. */
-enum tsm_type tsm_transform_out(const struct tsm_transform_spec *spec);
 
 /* Gets a point of the result. A float may be NaN or infinite. origin: for sample, the number of the
  * input point that this is; else the number of the latest input point. Input points are numbered

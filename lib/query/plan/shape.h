@@ -62,15 +62,15 @@ struct tsm_call {
 };
 #define TSM_ALL_BEFORE UINT32_MAX
 
-static inline bool tsm_call_is_filled(const struct tsm_call *c)
+/* The row of the function that the statement names. For a meter, this is not c->fn. */
+static inline const struct tsm_function_row *tsm_call_row(const struct tsm_call *c)
 {
-    return c->meter ? c->meter->fn != TSM_FN_INTEGRAL : tsm_function_is_filled(c->fn);
+    return tsm_function_row(c->meter ? c->meter->fn : c->fn);
 }
 
 static inline bool tsm_call_is_carried(const struct tsm_call *c)
 {
-    return c->meter ? c->meter->fn == TSM_FN_INCREASE
-                    : tsm_function_is_filled(c->fn) && c->fn != TSM_FN_SUM_HLL;
+    return !tsm_call_row(c)->unfilled && tsm_call_row(c)->carry != TSM_CARRY_NEVER;
 }
 
 struct tsm_out_column {

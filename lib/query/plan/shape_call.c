@@ -24,7 +24,7 @@ size_t tsm_shape_find_call(struct tsm_shaper *k, const struct tsm_expr *e)
 
 static bool is_meter(const struct tsm_shaper *k, enum tsm_function fn)
 {
-    return fn == TSM_FN_INCREASE || fn == TSM_FN_TIME_WEIGHTED_MEAN ||
+    return (fn != TSM_FUNCTIONS && tsm_function_row(fn)->meter) ||
            (fn == TSM_FN_INTEGRAL && k->c->strict);
 }
 
@@ -90,13 +90,6 @@ static struct tsm_transform_spec make_step(struct tsm_shaper *k, const struct ts
     return t;
 }
 
-/* The type of a function's result. `in` is the type of its points or values. */
-static enum tsm_type result_type(enum tsm_function fn, enum tsm_type in)
-{
-    enum tsm_data_type own = tsm_function_row_gives(tsm_function_row(fn), TSM_DATA_UNKNOWN);
-    return own == TSM_DATA_UNKNOWN ? in : tsm_type_of(own);
-}
-
 /* Finds what makes the points: the innermost call, or a field. */
 static void make_points(struct tsm_shaper *k, struct tsm_call *c, const struct tsm_expr *e)
 {
@@ -108,7 +101,7 @@ static void make_points(struct tsm_shaper *k, struct tsm_call *c, const struct t
         if (c->fn == TSM_FN_PERCENTILE)
             c->percentile = second->kind == TSM_EXPR_INTEGER ? (double)second->u.integer
                                                              : second->u.number;
-        if (c->fn == TSM_FN_TOP || c->fn == TSM_FN_BOTTOM) {
+        if (tsm_function_row(c->fn)->args == TSM_ARGS_TOP) {
             c->n = e->u.call.args[e->u.call.nargs - 1]->u.integer;
             c->ntags = e->u.call.nargs - 2;
             c->tags = tsm_arena_alloc(k->a, c->ntags * sizeof *c->tags);
@@ -125,7 +118,7 @@ static void make_points(struct tsm_shaper *k, struct tsm_call *c, const struct t
         c->field = e->u.var.name;
         c->arg = e->u.var.type;
     }
-    c->points = result_type(c->fn, tsm_type_of(c->arg));
+    c->points = tsm_function_gives(c->fn, tsm_type_of(c->arg));
 }
 
 int tsm_shape_add_call(struct tsm_shaper *k, const struct tsm_expr *e)
@@ -169,7 +162,7 @@ int tsm_shape_add_call(struct tsm_shaper *k, const struct tsm_expr *e)
             tsm_function_find(at->u.call.name) == TSM_FN_COUNT_HLL)
             in = c.points = TSM_UNSIGNED;
         c.steps[i] = make_step(k, at, in);
-        in = result_type(c.steps[i].fn, in);
+        in = tsm_function_gives(c.steps[i].fn, in);
         c.before += tsm_function_row(c.steps[i].fn)->before;
     }
     tsm_name_set_add(&k->call_texts, c.text, 0);

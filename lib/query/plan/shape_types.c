@@ -4,6 +4,7 @@
 #include "query/plan/shape_impl.h"
 
 #include "influxql/short_form.h"
+#include "query/expr/math_call.h"
 #include "base/banned.h"
 
 void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
@@ -124,7 +125,7 @@ static int check_call(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_d
     *type = tsm_function_row_gives(row, first);
     if (row->kind != TSM_KIND_MATH || first != TSM_DATA_UNKNOWN)
         return TSM_OK;
-    if (fn == TSM_FN_ABS || fn == TSM_FN_FLOOR || fn == TSM_FN_CEIL || fn == TSM_FN_ROUND)
+    if (tsm_math_keeps_type(fn))
         return TSM_OK;
     if ((fn == TSM_FN_ATAN2 || fn == TSM_FN_POW) && !is_number(second) &&
         second != TSM_DATA_UNKNOWN)

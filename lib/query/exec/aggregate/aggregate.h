@@ -95,7 +95,7 @@ static inline bool tsm_agg_is_distinct(const struct tsm_agg_call *c)
 /* Whether values can be dropped before their interval is complete (top_k.h). */
 static inline bool tsm_agg_prunes_top_k(const struct tsm_agg_call *c)
 {
-    return c->fn == TSM_FN_TOP || c->fn == TSM_FN_BOTTOM || tsm_agg_is_distinct(c);
+    return tsm_function_row(c->fn)->args == TSM_ARGS_TOP || tsm_agg_is_distinct(c);
 }
 /* Makes top() and bottom() keep all values, not only the best ones of each series. */
 void tsm_agg_keep_all(struct tsm_agg_call *c);

@@ -74,7 +74,7 @@ static void find_range(struct tsm_agg_call *k, const struct tsm_compiled *c)
 static void choose_values(struct tsm_agg *a, struct tsm_agg_call *k)
 {
     const struct tsm_compiled *c = a->r->c;
-    bool interval = c->interval != 0, best = k->fn == TSM_FN_TOP || k->fn == TSM_FN_BOTTOM;
+    bool interval = c->interval != 0, best = tsm_function_row(k->fn)->args == TSM_ARGS_TOP;
     k->method = TSM_AGG_VALUES;
     /* Of equal points influxd's heap keeps the one that it got first. What stands beside the point
      * can show which one this is: see reduce_best(). With a LIMIT the heap only gets the first
@@ -85,7 +85,7 @@ static void choose_values(struct tsm_agg *a, struct tsm_agg_call *k)
     }
     k->ordered = k->fn == TSM_FN_MODE || k->fn == TSM_FN_RAW || (best && !k->best) ||
                  (k->fn == TSM_FN_PERCENTILE && (k->visible || k->placed));
-    k->timed = k->ordered || interval || tsm_agg_prunes_top_k(k) || k->fn == TSM_FN_STDDEV;
+    k->timed = k->ordered || interval || tsm_agg_prunes_top_k(k) || tsm_fold_has_moments(k->fn);
 }
 
 /* influxd gives the groups of a subquery interval by interval. In each interval, their points are
@@ -95,25 +95,12 @@ static bool comes_by_time(const struct tsm_run *r, const struct tsm_call *c)
 {
     if (!r->nested || !r->plan->outer || r->shape->ncalls > 1 || c->nsteps)
         return false;
-    bool asked = r->in_order;
-    switch (c->fn) {
-    case TSM_FN_MIN:
-    case TSM_FN_MAX:
-    case TSM_FN_FIRST:
-    case TSM_FN_LAST:
-        /* over a subquery influxd needs no order for these functions */
-        return asked && (!r->subqueries || r->c->strict);
-    case TSM_FN_MODE:
-    case TSM_FN_TOP:
-    case TSM_FN_BOTTOM:
-        return asked;
-    case TSM_FN_PERCENTILE:
-        return true;
-    case TSM_FN_DISTINCT:
+    const struct tsm_function_row *row = tsm_function_row(c->fn);
+    if (c->fn == TSM_FN_PERCENTILE || c->fn == TSM_FN_DISTINCT)
         return !c->count_distinct;
-    default:
+    if (row->pushed_down && r->subqueries && !r->c->strict) /* influxd needs no order then */
         return false;
-    }
+    return r->in_order && (row->kind == TSM_KIND_SELECTOR || c->fn == TSM_FN_MODE);
 }
 
 static int init_call(struct tsm_agg *a, size_t i, struct tsm_err *err)
@@ -140,13 +127,13 @@ static int init_call(struct tsm_agg *a, size_t i, struct tsm_err *err)
         k->own_time = true;
         return TSM_OK;
     }
-    k->own_time = selector && (!interval || c->outer == TSM_FN_TOP || c->outer == TSM_FN_BOTTOM ||
+    k->own_time = selector && (!interval || tsm_function_row(c->outer)->args == TSM_ARGS_TOP ||
                                c->outer == TSM_FN_SAMPLE);
     k->visible = selector && (!interval || r->shape->naux);
     k->by_time = comes_by_time(r, c);
     k->placed = k->by_time && !k->own_time;
     if (c->count_distinct || !tsm_function_folds(k->fn) ||
-        (k->fn == TSM_FN_STDDEV && r->no_moments)) {
+        (tsm_fold_has_moments(k->fn) && r->no_moments)) {
         choose_values(a, k);
         return TSM_OK;
     }
@@ -156,7 +143,8 @@ static int init_call(struct tsm_agg *a, size_t i, struct tsm_err *err)
         return TSM_OK;
     }
     k->method = TSM_AGG_FOLD;
-    k->dense = !tsm_function_needs_order(k->fn, selector && r->shape->naux > 0);
+    /* The order of joining only shows in what stands beside one of several equal points. */
+    k->dense = !(tsm_function_selects(k->fn) && selector && r->shape->naux);
     return TSM_OK;
 }
 
@@ -193,13 +181,13 @@ bool tsm_agg_can_slice(const struct tsm_run *r, const struct tsm_agg_call *c)
 size_t tsm_agg_reduction_bytes(const struct tsm_agg_call *c)
 {
     if (c->method != TSM_AGG_VALUES) /* the sums, and their copies when points are joined */
-        return c->fn == TSM_FN_STDDEV ? 3 * TSM_MOMENTS_BYTES : 0;
+        return tsm_fold_has_moments(c->fn) ? 3 * TSM_MOMENTS_BYTES : 0;
     if (!c->timed)
         return sizeof(union tsm_num);
     if (c->fn == TSM_FN_RAW) /* for the order, and for the result */
         return sizeof(struct tsm_row_ref) + sizeof(int64_t) + sizeof(union tsm_num);
-    return c->fn == TSM_FN_STDDEV ? sizeof(struct tsm_row_ref) + sizeof(union tsm_num)
-                                  : sizeof(struct tsm_row_ref) + sizeof(struct tsm_value_item);
+    return tsm_fold_has_moments(c->fn) ? sizeof(struct tsm_row_ref) + sizeof(union tsm_num)
+                                       : sizeof(struct tsm_row_ref) + sizeof(struct tsm_value_item);
 }
 
 void tsm_agg_keep_all(struct tsm_agg_call *c)

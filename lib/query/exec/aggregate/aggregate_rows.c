@@ -229,7 +229,7 @@ static int join_row(struct tsm_agg_rows *k, struct tsm_agg_feed *feeds,
         if (!s->calls[c].known)
             continue;
         if (!feeds[c].more || feeds[c].row.t != t || feeds[c].group != group) {
-            bool filled = !s->calls[c].nsteps && tsm_call_is_filled(&s->calls[c]);
+            bool filled = !s->calls[c].nsteps && !tsm_call_row(&s->calls[c])->unfilled;
             (filled ? set_default : set_missing)(k, s->naux + c);
             continue;
         }
@@ -261,12 +261,11 @@ static int join_row(struct tsm_agg_rows *k, struct tsm_agg_feed *feeds,
 static void heed_gaps(struct tsm_agg_rows *k, struct tsm_agg_result *res)
 {
     const struct tsm_compiled *c = k->r->c;
-    enum tsm_function fn = k->agg.calls[0].call->outer;
-    if (k->r->shape->ncalls != 1 || (fn != TSM_FN_PERCENTILE && fn != TSM_FN_HOLT_WINTERS &&
-                                     fn != TSM_FN_HOLT_WINTERS_WITH_FIT))
+    const struct tsm_function_row *row = tsm_function_row(k->agg.calls[0].call->outer);
+    if (k->r->shape->ncalls != 1 || (!row->gaps && row->args != TSM_ARGS_SEASON))
         return;
     k->gaps += res->lead_gaps;
-    bool filling = fn == TSM_FN_PERCENTILE && c->interval && c->fill != TSM_FILL_NONE;
+    bool filling = row->gaps && c->interval && c->fill != TSM_FILL_NONE;
     uint64_t seen = k->gaps > k->rows_after ? k->gaps - k->rows_after : 0;
     if (seen > k->any_rows) {
         k->ended = true;
@@ -293,7 +292,7 @@ static void heed_ends(struct tsm_agg_rows *k, size_t call, struct tsm_agg_result
     struct over *over = &k->over[call];
     if (k->agg.calls[call].call->nsteps == 0)
         return;
-    if (k->agg.calls[call].fn == TSM_FN_PERCENTILE && res->lead_gaps > over->rows_after)
+    if (tsm_function_row(k->agg.calls[call].fn)->gaps && res->lead_gaps > over->rows_after)
         over->is = true;
     if (over->is)
         res->n = 0;
@@ -559,8 +558,7 @@ static void make_sequence(const struct tsm_agg_rows *k, size_t call,
     const struct tsm_compiled *c = k->r->c;
     const struct tsm_agg_call *agg = &k->agg.calls[call];
     /* a forecast only comes when everything has been read */
-    enum tsm_function outer = agg->call->outer;
-    bool at_end = outer == TSM_FN_HOLT_WINTERS || outer == TSM_FN_HOLT_WINTERS_WITH_FIT;
+    bool at_end = tsm_function_row(agg->call->outer)->args == TSM_ARGS_SEASON;
     bool raw = agg->fn == TSM_FN_RAW, origins = false, sorted = true;
     struct sequencer q = {.results = results, .ngroups = n, .call = call, .down = c->descending};
     q.backwards = q.down && !raw;

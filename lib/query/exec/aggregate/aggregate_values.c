@@ -78,16 +78,6 @@ static union tsm_num median(union tsm_num *v, size_t n, enum tsm_type type)
     return out;
 }
 
-static union tsm_num stddev(const union tsm_num *v, size_t n, enum tsm_type type)
-{
-    struct tsm_moments m = {0};
-    struct tsm_arena a = {0};
-    tsm_moments_add(&m, type, v, n, &a);
-    union tsm_num out = {.f = tsm_moments_deviation(&m)};
-    tsm_arena_release(&a);
-    return out;
-}
-
 /* The most frequent value. If there are several, influxd's comparison of times decides: it compares
  * the last point of one run of equal values with the first point of another. */
 static union tsm_num mode(const struct values *g, struct tsm_value_item *a, size_t n)
@@ -321,7 +311,7 @@ static void reduce_run(struct values *g, int64_t window, size_t from, size_t to)
         reduce_distinct(g, t, from, to);
         return;
     }
-    if (fn == TSM_FN_TOP || fn == TSM_FN_BOTTOM) {
+    if (tsm_function_row(fn)->args == TSM_ARGS_TOP) {
         reduce_best(g, from, to);
         return;
     }
@@ -339,8 +329,8 @@ static void reduce_run(struct values *g, int64_t window, size_t from, size_t to)
     union tsm_num *v = tsm_realloc_array(NULL, n, sizeof *v), out;
     for (size_t i = 0; i < n; i++)
         v[i] = value_at(g, g->order[from + i]);
-    if (fn == TSM_FN_STDDEV) {
-        out = stddev(v, n, k->c->type);
+    if (tsm_fold_has_moments(fn)) {
+        out = tsm_fold_all(fn, k->c->type, v, n);
     } else if (fn == TSM_FN_MEDIAN) {
         out = median(v, n, k->c->type);
     } else {
@@ -548,8 +538,8 @@ static void order_values(struct values *g)
         order_entered(g);
     } else if (c->ordered) {
         order_merged(g);
-    } else if (g->k->r->c->interval || c->fn == TSM_FN_STDDEV) {
-        if (c->fn == TSM_FN_STDDEV || tsm_agg_prunes_top_k(c) || !order_by_interval(g))
+    } else if (g->k->r->c->interval || tsm_fold_has_moments(c->fn)) {
+        if (tsm_fold_has_moments(c->fn) || tsm_agg_prunes_top_k(c) || !order_by_interval(g))
             tsm_merge_ranked(g->in, g->nparts, g->k->descending, g->order, g->k->r->plan->control);
     } else {
         size_t at = 0;
@@ -669,7 +659,7 @@ bool tsm_agg_few_decide(const struct tsm_agg_reducer *k)
     enum tsm_function fn = k->c->fn;
     if (tsm_agg_prunes_top_k(k->c))
         return true;
-    return k->r->whole && (fn == TSM_FN_PERCENTILE || fn == TSM_FN_MEDIAN || fn == TSM_FN_MODE);
+    return k->r->whole && tsm_function_row(fn)->sorts;
 }
 
 void tsm_agg_keep_deciding(struct tsm_agg_reducer *k, struct tsm_agg_state *s,
@@ -707,7 +697,7 @@ void tsm_agg_list_values(struct tsm_agg_reducer *k, struct tsm_agg_state *to,
                          struct tsm_agg_origin **origins)
 {
     struct values g = {.k = k};
-    bool best = k->c->fn == TSM_FN_TOP || k->c->fn == TSM_FN_BOTTOM;
+    bool best = tsm_function_row(k->c->fn)->args == TSM_ARGS_TOP;
     list_parts(&g);
     tsm_agg_state_reserve(to, g.n);
     if (k->c->visible && k->r->shape->naux)

@@ -220,11 +220,6 @@ static struct tsm_partial *point_of(struct aggregate *k, struct tsm_agg_state *s
     return tsm_agg_state_point(s, 0, interval, fresh);
 }
 
-static bool is_selector(enum tsm_function fn)
-{
-    return fn == TSM_FN_MIN || fn == TSM_FN_MAX || fn == TSM_FN_FIRST || fn == TSM_FN_LAST;
-}
-
 /* How many rows from i on have a value and lie in one interval. Row i has a value. */
 static size_t same_interval(const struct aggregate *k, const struct tsm_batch *b,
                             const struct tsm_cells *v, size_t i, size_t to)
@@ -243,7 +238,8 @@ static void fold_rows(struct aggregate *k, struct group *g, size_t call, const s
 {
     const struct tsm_agg_call *c = &k->rows.agg.calls[call];
     const struct tsm_cells *v = &b->columns[c->field];
-    tsm_fold_add *add = tsm_fold_adder(c->fn, c->type);
+    tsm_fold_add *add = tsm_accumulator_of(c->fn)->add[c->type];
+    enum tsm_layout layout = tsm_accumulator_of(c->fn)->layout;
     struct tsm_agg_source *source = source_of(k, g, b);
     bool beside = c->visible && k->r->shape->naux;
     for (size_t i = from; i < to; i++) {
@@ -253,8 +249,8 @@ static void fold_rows(struct aggregate *k, struct group *g, size_t call, const s
         int64_t window = c->call->before == TSM_ALL_BEFORE ? TSM_TIME_MIN
                                                            : tsm_window_at(k->r->c, b->t[i]).start;
         struct tsm_partial *p = point_of(k, &source->states[call], window, &fresh);
-        if (!is_selector(c->fn)) {
-            size_t n = c->fn == TSM_FN_STDDEV ? same_interval(k, b, v, i, to) : 1;
+        if (layout != TSM_LAYOUT_POINT) {
+            size_t n = layout == TSM_LAYOUT_MOMENTS ? same_interval(k, b, v, i, to) : 1;
             add(p, &b->t[i], value_at(v, i), n, fresh, &source->text);
             i += n - 1;
             continue;
@@ -283,7 +279,7 @@ static void fold_run(struct aggregate *k, struct group *g, size_t call, const st
     const struct tsm_agg_call *c = &k->rows.agg.calls[call];
     const struct tsm_cells *v = &b->columns[c->field];
     struct tsm_agg_source *source = source_of(k, g, b);
-    tsm_fold_add *add = tsm_fold_adder(c->fn, c->type);
+    tsm_fold_add *add = tsm_accumulator_of(c->fn)->add[c->type];
     for (size_t i = from, end; i < to; i = end) {
         struct tsm_window w = tsm_window_at(k->r->c, b->t[i]);
         end = run_end(b->t, i, to, w.end);
@@ -379,7 +375,7 @@ static int take_run(struct aggregate *k, const struct tsm_batch *b, size_t from,
         else if (call->method == TSM_AGG_VALUES)
             code = keep_values(k, g, c, b, from, to, err);
         else if (!ascend || v->nulls || (call->visible && k->r->shape->naux) ||
-                 (call->fn != TSM_FN_COUNT && any_nan(v, from, to)))
+                 (tsm_fold_kind(call->fn, call->type) != TSM_ACC_COUNT && any_nan(v, from, to)))
             fold_rows(k, g, c, b, from, to);
         else
             fold_run(k, g, c, b, from, to);

@@ -72,57 +72,45 @@ size_t tsm_agg_state_share_times(struct tsm_agg_state *s, size_t n)
 
 /* ---- the state as rows ----------------------------------------------------------------------- */
 
-/* Whether the points are exact sums. */
-static bool has_sums(const struct tsm_agg_state *s)
+static enum tsm_layout layout_of(const struct tsm_agg_state *s)
 {
-    return !s->values && (s->fn == TSM_FN_MEAN || (s->fn == TSM_FN_SUM && s->type == TSM_FLOAT));
+    return s->values ? TSM_LAYOUT_WORD
+                     : tsm_accumulator_table[tsm_fold_kind(s->fn, s->type)].layout;
 }
 
 /* Sets the types of the columns. Returns how many there are. */
 static size_t column_types(const struct tsm_agg_state *s, enum tsm_type types[TSM_STATE_COLUMNS])
 {
+    enum tsm_layout layout = layout_of(s);
     types[0] = TSM_TIME;
-    types[1] = has_sums(s) ? TSM_FLOAT : s->type;
-    if (s->values)
-        return 2;
-    if (s->fn == TSM_FN_COUNT)
-        types[1] = TSM_INTEGER;
-    if (s->fn == TSM_FN_STDDEV)
-        types[1] = TSM_STRING;
-    switch (s->fn) {
-    case TSM_FN_SPREAD:
-        types[2] = s->type;
-        break;
-    case TSM_FN_MIN:
-    case TSM_FN_MAX:
-    case TSM_FN_FIRST:
-    case TSM_FN_LAST:
-        types[2] = TSM_TIME;
-        break;
-    default:
-        types[2] = TSM_UNSIGNED;
-        break;
-    }
-    return 3;
+    types[1] = layout == TSM_LAYOUT_SUM       ? TSM_FLOAT
+               : layout == TSM_LAYOUT_COUNT   ? TSM_INTEGER
+               : layout == TSM_LAYOUT_MOMENTS ? TSM_STRING
+                                              : s->type;
+    types[2] = layout == TSM_LAYOUT_PAIR    ? s->type
+               : layout == TSM_LAYOUT_POINT ? TSM_TIME
+                                            : TSM_UNSIGNED;
+    return s->values ? 2 : 3;
 }
 
-static union tsm_num number(const struct tsm_agg_state *s, size_t column, size_t i,
-                            struct tsm_arena *a)
+static union tsm_num number(const struct tsm_agg_state *s, enum tsm_layout layout, size_t column,
+                            size_t i, struct tsm_arena *a)
 {
     if (column == 0)
         return (union tsm_num){.i = s->t ? s->t[i] : 0};
     if (s->values)
         return s->v[i];
-    if (s->fn == TSM_FN_STDDEV && column == 2)
+    if (layout == TSM_LAYOUT_MOMENTS && column == 2)
         return (union tsm_num){.u = s->p[i].moments.n};
-    if (s->fn == TSM_FN_STDDEV) {
+    if (layout == TSM_LAYOUT_MOMENTS) {
         struct tsm_str *packed = tsm_arena_alloc(a, sizeof *packed);
         *packed = tsm_moments_pack(&s->p[i].moments, a);
         return (union tsm_num){.s = packed};
     }
     if (column == 1)
         return s->p[i].v;
-    return s->fn == TSM_FN_COUNT || s->fn == TSM_FN_SUM ? (union tsm_num){.u = 0} : s->p[i].x.hi;
+    return layout == TSM_LAYOUT_COUNT || layout == TSM_LAYOUT_WORD ? (union tsm_num){.u = 0}
+                                                                   : s->p[i].x.hi;
 }
 
 enum { MOST_PARTS = 40 }; /* a finite sum never needs more doubles */
@@ -162,29 +150,22 @@ static struct tsm_rows save_sums(const struct tsm_agg_state *s, struct tsm_arena
     return (struct tsm_rows){rows, cells};
 }
 
-static void load_sums(struct tsm_agg_state *s, const struct tsm_cells *c, size_t n,
-                      struct tsm_arena *a)
+static int load_sums(struct tsm_agg_state *s, const struct tsm_cells *c, size_t n,
+                     struct tsm_arena *a, struct tsm_err *err)
 {
+    bool moments = layout_of(s) == TSM_LAYOUT_MOMENTS;
     for (size_t i = 0; i < n; i++) {
         bool fresh;
         struct tsm_partial *p = tsm_agg_state_point(s, 0, c[0].v.i[i], &fresh);
         if (fresh)
-            *p = (struct tsm_partial){.sum = {0}, .n = 0};
-        tsm_exact_add(&p->sum, &c[1].v.f[i], 1, a);
-        p->n += c[2].v.u[i];
-    }
-}
-
-static int load_moments(struct tsm_agg_state *s, const struct tsm_cells *c, size_t n,
-                        struct tsm_arena *a, struct tsm_err *err)
-{
-    for (size_t i = 0; i < n; i++) {
-        bool fresh;
-        struct tsm_partial *p = tsm_agg_state_point(s, 0, c[0].v.i[i], &fresh);
-        if (fresh)
-            p->moments = (struct tsm_moments){0};
-        if (!tsm_moments_join_packed(&p->moments, c[1].v.s[i], c[2].v.u[i], a))
-            return tsm_err_set(err, TSM_ECORRUPT, "the sums of stddev() cannot be read");
+            memset(p, 0, sizeof *p);
+        if (!moments) {
+            tsm_exact_add(&p->sum, &c[1].v.f[i], 1, a);
+            p->n += c[2].v.u[i];
+        } else if (!tsm_moments_join_packed(&p->moments, c[1].v.s[i], c[2].v.u[i], a)) {
+            return tsm_err_set(err, TSM_ECORRUPT, "the sums of %s() cannot be read",
+                               tsm_function_name(s->fn));
+        }
     }
     return TSM_OK;
 }
@@ -193,13 +174,14 @@ struct tsm_rows tsm_agg_state_save(const struct tsm_agg_state *s, struct tsm_are
 {
     enum tsm_type types[TSM_STATE_COLUMNS];
     size_t ncolumns = column_types(s, types);
-    if (has_sums(s))
+    enum tsm_layout layout = layout_of(s);
+    if (layout == TSM_LAYOUT_SUM)
         return save_sums(s, a);
     struct tsm_cells *cells = tsm_arena_calloc(a, ncolumns * sizeof *cells);
     for (size_t c = 0; c < ncolumns; c++) {
         void *to = tsm_arena_alloc(a, (s->n + 1) * tsm_value_size(types[c]));
         for (size_t i = 0; i < s->n; i++) {
-            union tsm_num v = number(s, c, i, a);
+            union tsm_num v = number(s, layout, c, i, a);
             if (types[c] == TSM_STRING)
                 ((struct tsm_str *)to)[i] = *v.s;
             else if (types[c] == TSM_BOOLEAN)
@@ -228,12 +210,8 @@ int tsm_agg_state_load(struct tsm_agg_state *s, const struct tsm_rows *rows, siz
         tsm_agg_state_keep(s, c[0].v.i, c[1].v.p, rows->n, text);
         return TSM_OK;
     }
-    if (s->fn == TSM_FN_STDDEV)
-        return load_moments(s, c, rows->n, text, err);
-    if (has_sums(s)) {
-        load_sums(s, c, rows->n, text);
-        return TSM_OK;
-    }
+    if (layout_of(s) == TSM_LAYOUT_SUM || layout_of(s) == TSM_LAYOUT_MOMENTS)
+        return load_sums(s, c, rows->n, text, err);
     for (size_t i = 0; i < rows->n; i++) {
         s->t[s->n] = c[0].v.i[i];
         s->p[s->n++] = (struct tsm_partial){.v = tsm_num_at(types[1], c[1].v.p, i, text),

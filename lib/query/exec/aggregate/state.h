@@ -2,7 +2,7 @@
  * query/exec/aggregate/state.h: what a function keeps of the values that it has seen, which is called its
  * state.
  *
- * A function that folds (count, sum, mean, min, max, first, last, spread, stddev) keeps one point
+ * A function with an accumulator (query/expr/functions.h) keeps one point
  * per interval. The others keep values. One machine can begin an aggregate, and another one can
  * continue it: save() turns a state into rows, which go over the network like those of an answer
  * (query/context/rows_stream.h). load() reads them.

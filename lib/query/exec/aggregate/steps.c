@@ -154,8 +154,8 @@ static void heed_nothing(struct tsm_agg_chain *c, size_t number)
 {
     const struct link *l = &c->links[number];
     enum tsm_function fn = c->k->c->call->steps[number].fn;
-    if ((fn != TSM_FN_HOLT_WINTERS && fn != TSM_FN_HOLT_WINTERS_WITH_FIT) || !l->any_in ||
-        l->any_out || c->k->r->c->strict)
+    if (tsm_function_row(fn)->args != TSM_ARGS_SEASON || !l->any_in || l->any_out ||
+        c->k->r->c->strict)
         return;
     if (number + 1 < c->n)
         c->k->out->ends = true;
@@ -248,7 +248,7 @@ static bool can_wait(const struct tsm_agg_reducer *k)
     if (c->carried) /* that value is only known when all calls have their points */
         return true;
     for (size_t i = 0; i < c->nsteps; i++)
-        if (c->steps[i].fn == TSM_FN_HOLT_WINTERS || c->steps[i].fn == TSM_FN_HOLT_WINTERS_WITH_FIT)
+        if (tsm_function_row(c->steps[i].fn)->args == TSM_ARGS_SEASON)
             return false;
     return !p->outer && !p->grouped;
 }
@@ -261,7 +261,7 @@ int tsm_agg_transform(struct tsm_agg_reducer *k, struct tsm_err *err)
     in->ends = in->first_gap != SIZE_MAX && k->r->c->fill == TSM_FILL_NONE;
     if (in->ends)
         in->n = in->first_gap;
-    if (in->ends || k->c->fn != TSM_FN_PERCENTILE)
+    if (in->ends || !tsm_function_row(k->c->fn)->gaps)
         in->lead_gaps = 0;
     in->before_steps = true;
     if (can_wait(k))

@@ -19,20 +19,12 @@ static bool is_meter(const struct tsm_call *call, enum tsm_function fn)
     return call->meter && call->meter->fn == fn;
 }
 
-static bool drops_points(enum tsm_function fn)
-{
-    return fn == TSM_FN_NON_NEGATIVE_DERIVATIVE || fn == TSM_FN_NON_NEGATIVE_DIFFERENCE;
-}
-
 size_t tsm_call_pair_steps(const struct tsm_call *call)
 {
-    for (size_t i = 0; i < call->nsteps; i++) {
-        enum tsm_function fn = call->steps[i].fn;
-        if (fn != TSM_FN_DERIVATIVE && fn != TSM_FN_DIFFERENCE && fn != TSM_FN_ELAPSED &&
-            !drops_points(fn))
-            return i;
-    }
-    return call->nsteps;
+    size_t n = 0;
+    while (n < call->nsteps && tsm_function_row(call->steps[n].fn)->pairs)
+        n++;
+    return n;
 }
 
 int64_t tsm_call_start(const struct tsm_compiled *c, const struct tsm_call *call, size_t before)
@@ -177,16 +169,17 @@ static int search(struct tsm_run *r, tsm_select_fn *select, struct tsm_str field
 /* Whether each interval after a group's first point has a value for the steps. */
 static bool has_no_gaps(const struct tsm_compiled *c, const struct tsm_call *call, size_t pairs)
 {
-    if (!tsm_call_is_filled(call))
+    const struct tsm_function_row *row = tsm_call_row(call);
+    if (row->unfilled)
         return false;
-    if (c->fill == TSM_FILL_NUMBER || (c->fill == TSM_FILL_NULL && call->fn == TSM_FN_COUNT))
+    if (c->fill == TSM_FILL_NUMBER || (c->fill == TSM_FILL_NULL && row->zero_if_empty))
         return true;
     for (size_t i = 0; i + 1 < pairs; i++)
-        if (drops_points(call->steps[i].fn))
+        if (tsm_function_row(call->steps[i].fn)->drops)
             return false;
     if (is_meter(call, TSM_FN_TIME_WEIGHTED_MEAN))
         return !call->meter->when && !c->nparts;
-    return c->carry && call->fn != TSM_FN_STDDEV && call->fn != TSM_FN_PERCENTILE;
+    return c->carry && row->carry != TSM_CARRY_NULL && !row->gaps;
 }
 
 static int find_from(struct tsm_run *r, tsm_select_fn *select, struct tsm_call *call,
@@ -199,7 +192,7 @@ static int find_from(struct tsm_run *r, tsm_select_fn *select, struct tsm_call *
         call->from = c->tmin;
     } else if (!pairs || has_no_gaps(c, call, pairs)) {
         call->from = tsm_call_start(c, call, call->before);
-    } else if (pairs > 1 || c->nparts || call->fn == TSM_FN_PERCENTILE ||
+    } else if (pairs > 1 || c->nparts || tsm_call_row(call)->gaps ||
                is_meter(call, TSM_FN_TIME_WEIGHTED_MEAN)) {
         call->from = TSM_TIME_MIN;
     } else {

@@ -159,7 +159,7 @@ static void drop_earlier_shards(struct tsm_run *r)
 static bool has_own_times(const struct tsm_shape *s)
 {
     for (size_t i = 0; i < s->ncalls; i++)
-        if (!tsm_function_is_filled(s->calls[i].fn) && s->calls[i].fn != TSM_FN_DISTINCT)
+        if (tsm_function_row(s->calls[i].fn)->unfilled && s->calls[i].fn != TSM_FN_DISTINCT)
             return true;
     return false;
 }

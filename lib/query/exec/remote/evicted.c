@@ -235,21 +235,11 @@ static bool are_whole(const struct asked *e)
 
 static bool is_short(const struct tsm_agg_call *c, bool whole)
 {
-    if (c->method != TSM_AGG_VALUES || c->call->count_distinct)
+    if (c->method != TSM_AGG_VALUES || tsm_agg_is_distinct(c))
         return true;
-    switch (c->fn) {
-    case TSM_FN_DISTINCT:
-        return true;
-    case TSM_FN_TOP:
-    case TSM_FN_BOTTOM:
-        return c->best != 0 && (whole || !c->entered); /* ties depend on all earlier points */
-    case TSM_FN_PERCENTILE:
-    case TSM_FN_MEDIAN:
-    case TSM_FN_MODE:
-        return whole;
-    default:
-        return false;
-    }
+    if (c->best)
+        return whole || !c->entered; /* ties depend on all earlier points */
+    return whole && tsm_function_row(c->fn)->sorts;
 }
 
 /* Whether a part of the measurement can be read alone. LIMIT and OFFSET may count the rows of a

@@ -428,8 +428,8 @@ static struct tsm_cells keep_cells(struct tsm_arena *a, const struct tsm_cells *
 static bool has_values(const struct tsm_run *r, const struct tsm_batch *state)
 {
     const struct tsm_call *c = &r->shape->calls[state->state - 1];
-    return c->count_distinct || c->ntags || c->fn == TSM_FN_RAW || !tsm_function_folds(c->fn) ||
-           (c->fn == TSM_FN_STDDEV && r->no_moments);
+    return c->count_distinct || !tsm_function_folds(c->fn) ||
+           (tsm_fold_has_moments(c->fn) && r->no_moments);
 }
 
 static int keep(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err)

@@ -325,18 +325,20 @@ static void plan(struct packer *p, struct tsm_plan *plan)
     marks(p, &plan->grouped, plan->ndimensions);
 }
 
-static enum tsm_function function(struct packer *p, enum tsm_function fn, enum tsm_function last)
+static enum tsm_function function(struct packer *p, enum tsm_function fn)
 {
-    return (enum tsm_function)number(p, fn, last);
+    return (enum tsm_function)number(p, fn, TSM_FUNCTIONS - 1);
 }
 
 /* A function. Of its steps, only the types are needed. */
 static void one_call(struct packer *p, struct tsm_call *c, struct tsm_run *r)
 {
-    c->fn = function(p, c->fn, TSM_FN_SUM_HLL);
-    c->outer = function(p, c->outer, TSM_FUNCTIONS - 1);
+    c->fn = function(p, c->fn);
+    c->outer = function(p, c->outer);
     c->count_distinct = flag(p, c->count_distinct);
-    if (c->fn > TSM_FN_RAW && (c->fn != TSM_FN_SUM_HLL || !c->count_distinct))
+    const struct tsm_function_row *row = tsm_function_row(c->fn);
+    if (row->kind == TSM_KIND_TRANSFORM || row->kind == TSM_KIND_MATH || row->meter ||
+        (c->fn == TSM_FN_SUM_HLL && !c->count_distinct))
         p->bad = true;
     c->arg = data_type(p, c->arg);
     c->points = type(p, c->points);
@@ -344,7 +346,7 @@ static void one_call(struct packer *p, struct tsm_call *c, struct tsm_run *r)
     c->known = flag(p, c->known);
     c->index = place(p, c->index, r->plan->nfields);
     c->percentile = real(p, c->percentile);
-    if (c->fn == TSM_FN_STDDEV) /* 0.4.0 sends 0 here, and ignores what it gets */
+    if (tsm_fold_has_moments(c->fn)) /* 0.4.0 sends 0 here, and ignores what it gets */
         r->no_moments = !flag(p, !r->no_moments);
     else
         c->n = (int64_t)number(p, (uint64_t)c->n, INT64_MAX);
@@ -352,10 +354,10 @@ static void one_call(struct packer *p, struct tsm_call *c, struct tsm_run *r)
     names(p, &c->tags, &c->ntags);
     COUNT(p, c->nsteps, c->steps);
     for (size_t i = 0; i < c->nsteps; i++) {
-        c->steps[i].fn = function(p, c->steps[i].fn, TSM_FUNCTIONS - 1);
+        c->steps[i].fn = function(p, c->steps[i].fn);
         c->steps[i].in = type(p, c->steps[i].in);
     }
-    if ((c->fn == TSM_FN_TOP || c->fn == TSM_FN_BOTTOM) && (c->n == 0 || c->count_distinct))
+    if (row->args == TSM_ARGS_TOP && (c->n == 0 || c->count_distinct))
         p->bad = true;
     if (c->index != SIZE_MAX && tsm_type_of(c->arg) >= TSM_TYPES)
         p->bad = true;
@@ -402,14 +404,14 @@ static void meter(struct packer *p, struct tsm_run *r)
     const struct tsm_shape *s = r->shape;
     struct tsm_meter *m = p->out ? r->c->meter : tsm_arena_calloc(p->a, sizeof *m);
     r->c->meter = m;
-    m->fn = function(p, m->fn, TSM_FN_TIME_WEIGHTED_MEAN);
+    m->fn = function(p, m->fn);
     m->field = text(p, m->field);
     m->type = data_type(p, m->type);
     m->now = signed_number(p, m->now);
     m->when = expression(p, m->when);
     m->parts = (uint32_t)number(p, m->parts, (1U << TSM_DATE_PARTS) - 1);
     m->carry = flag(p, m->carry);
-    p->bad = p->bad || m->fn < TSM_FN_INCREASE || !r->nested || s->ncalls || s->naux != 1 ||
+    p->bad = p->bad || !tsm_function_row(m->fn)->meter || !r->nested || s->ncalls || s->naux != 1 ||
              s->aux->type != TSM_DATA_FLOAT || s->aux->index == SIZE_MAX ||
              r->c->tmax > TSM_TIME_MAX ||
              !tsm_function_row_takes(tsm_function_row(m->fn), m->type) ||

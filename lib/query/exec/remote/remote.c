@@ -185,7 +185,7 @@ static int begin_state(struct tsm_sink *s, const struct tsm_series_head *head, s
 static int fold_values(struct listener *k, struct tsm_batch b, struct tsm_err *err)
 {
     const struct tsm_cells *t = &b.columns[0], *v = &b.columns[1];
-    struct tsm_agg_state s = {.fn = TSM_FN_STDDEV, .type = v->type};
+    struct tsm_agg_state s = {.fn = k->r->shape->calls[b.state - 1].fn, .type = v->type};
     struct tsm_arena a = {0};
     if (t->type != TSM_TIME || t->nulls || !tsm_type_is_number(v->type) || v->nulls)
         return bad(err);
@@ -196,7 +196,7 @@ static int fold_values(struct listener *k, struct tsm_batch b, struct tsm_err *e
             end++;
         tsm_agg_state_reserve(&s, 1);
         struct tsm_partial *p = tsm_agg_state_point(&s, 0, w.start, &fresh);
-        tsm_fold_adder(s.fn, s.type)(p, NULL, v->v.u + i, end - i, fresh, &a);
+        tsm_accumulator_of(s.fn)->add[s.type](p, NULL, v->v.u + i, end - i, fresh, &a);
     }
     b.n = s.n;
     b.columns = tsm_agg_state_save(&s, &a).columns;
@@ -217,7 +217,8 @@ static int take_state(struct tsm_sink *s, const struct tsm_rows *rows, struct ts
                           .source = k->id / ncalls,
                           .state = k->id % ncalls + 1,
                           .ncolumns = k->ncolumns};
-    if (k->r->shape->calls[b.state - 1].fn == TSM_FN_STDDEV && b.ncolumns == 2 && !k->r->no_moments)
+    if (tsm_fold_has_moments(k->r->shape->calls[b.state - 1].fn) && b.ncolumns == 2 &&
+        !k->r->no_moments)
         return fold_values(k, b, err);
     return k->next->take(k->next, &b, err);
 }

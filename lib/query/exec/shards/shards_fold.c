@@ -350,7 +350,7 @@ static int run_call(struct waves *k, uint32_t group, size_t call, struct tsm_agg
         c->tight = true;
     }
     /* The sums of very many intervals are larger than a slice. Formulas fall back on rows. */
-    if (c->fn == TSM_FN_STDDEV && !k->r->formulas) {
+    if (tsm_fold_has_moments(c->fn) && !k->r->formulas) {
         c->method = TSM_AGG_VALUES;
         c->timed = true;
     }
@@ -624,7 +624,7 @@ static int run_answer(struct waves *k, size_t from, size_t to, struct tsm_err *e
         drop_pending(k);
         tsm_arena_release(&k->rows.text);
         /* For a single group, gaps of percentile() depend on the intervals before. */
-        if (to - from == 1 && k->rows.agg.calls[0].fn == TSM_FN_PERCENTILE)
+        if (to - from == 1 && tsm_function_row(k->rows.agg.calls[0].fn)->gaps)
             return run_range(k, from, to, err);
         int code = run_intervals(k, from, to, (struct tsm_agg_span){cut.tmin, cut.tmax}, err);
         bool again = code == TSM_ELIMIT && !k->giving &&

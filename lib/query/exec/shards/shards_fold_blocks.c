@@ -167,15 +167,14 @@ static int add_run(struct worker *k, size_t call, const struct piece *piece, con
     int code = point_of(k, call, piece, &p, &fresh);
     if (code)
         return code;
-    bool chooses = c->fn == TSM_FN_MIN || c->fn == TSM_FN_MAX || c->fn == TSM_FN_FIRST ||
-                   c->fn == TSM_FN_LAST;
-    if (fresh || !chooses || !k->dense || !k->dense[call].p) {
-        tsm_fold_adder(c->fn, c->type)(p, t, v, n, fresh, &k->task->text);
+    const struct tsm_accumulator_row *acc = tsm_accumulator_of(c->fn);
+    if (fresh || acc->layout != TSM_LAYOUT_POINT || !k->dense || !k->dense[call].p) {
+        acc->add[c->type](p, t, v, n, fresh, &k->task->text);
         return TSM_OK;
     }
     /* values of another series, which may be earlier than the point: folded on their own first */
     struct tsm_partial one;
-    tsm_fold_adder(c->fn, c->type)(&one, t, v, n, true, &k->task->text);
+    acc->add[c->type](&one, t, v, n, true, &k->task->text);
     tsm_join(c->fn, c->type, p, &one, false, &k->task->text);
     return TSM_OK;
 }
@@ -572,7 +571,8 @@ static bool only_counts(const struct tsm_agg_wave *w, const struct tsm_unit *u, 
         u->series[s].filter != TSM_NO_FILTER)
         return false;
     for (uint32_t c = first; c != UINT32_MAX; c = w->next[c])
-        if (a->calls[c].fn != TSM_FN_COUNT || a->calls[c].method != TSM_AGG_FOLD)
+        if (tsm_function_row(a->calls[c].fn)->accumulator != TSM_ACC_COUNT ||
+            a->calls[c].method != TSM_AGG_FOLD)
             return false;
     return true;
 }

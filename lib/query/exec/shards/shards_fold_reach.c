@@ -30,19 +30,12 @@ enum {
  * the machine that asked has not told. */
 static int64_t points_lost(const struct tsm_transform_spec *step)
 {
-    switch (step->fn) {
-    case TSM_FN_CUMULATIVE_SUM:
-    case TSM_FN_COUNT_HLL:
-        return 0;
-    case TSM_FN_DERIVATIVE:
-    case TSM_FN_DIFFERENCE:
-    case TSM_FN_ELAPSED:
-        return 1;
-    case TSM_FN_MOVING_AVERAGE:
+    const struct tsm_function_row *row = tsm_function_row(step->fn);
+    if (row->pairs)
+        return row->drops ? -1 : 1;
+    if (row->args == TSM_ARGS_STREAM_POINTS)
         return step->n - 1;
-    default:
-        return -1;
-    }
+    return step->fn == TSM_FN_CUMULATIVE_SUM || step->fn == TSM_FN_COUNT_HLL ? 0 : -1;
 }
 
 /* How many intervals with values are enough for the call. 0: no number is. */
@@ -51,7 +44,7 @@ static int64_t points_needed(const struct tsm_compiled *c, const struct tsm_agg_
     /* The order of equal points depends on the later ones in influxd's heap. An interval in which
      * percentile() has no point affects the groups that follow. */
     if ((k->method == TSM_AGG_FOLD ? !k->dense : k->ordered) || k->call->ntags ||
-        k->fn == TSM_FN_PERCENTILE)
+        tsm_function_row(k->fn)->gaps)
         return 0;
     __int128 n = (__int128)c->stmt->limit + c->stmt->offset + (c->stmt->location ? ZONE_MARGIN : 0);
     for (size_t i = 0; i < k->call->nsteps; i++) {

@@ -93,8 +93,8 @@ static bool is_simple(const struct tsm_run *r)
         return false;
     for (size_t i = 0; i < r->shape->ncalls; i++) {
         const struct tsm_call *c = &r->shape->calls[i];
-        if (c->index == SIZE_MAX || c->ntags || c->count_distinct || !tsm_function_folds(c->fn) ||
-            c->fn == TSM_FN_FIRST || c->fn == TSM_FN_LAST || c->fn == TSM_FN_STDDEV ||
+        if (c->index == SIZE_MAX || c->count_distinct ||
+            tsm_accumulator_of(c->fn)->summary != TSM_USES_TOTALS ||
             !tsm_function_takes(c->fn, tsm_type_of(c->arg)))
             return false;
     }

@@ -175,7 +175,7 @@ static bool comes_by_interval(const struct tsm_call *c)
         if (c->steps[i].fn == TSM_FN_SAMPLE ||
             tsm_function_row(c->steps[i].fn)->args == TSM_ARGS_SEASON)
             return false;
-    return tsm_function_is_filled(c->fn);
+    return !tsm_function_row(c->fn)->unfilled;
 }
 
 static bool has_ordered_rows(const struct tsm_run *r)
@@ -193,7 +193,7 @@ static bool is_total(const struct tsm_run *r)
     bool total = !r->c->interval;
     for (size_t i = 0; i < r->shape->ncalls && total; i++) {
         const struct tsm_call *c = &r->shape->calls[i];
-        total = tsm_function_is_filled(c->fn) || c->n == 1; /* top(x, 1) */
+        total = !tsm_function_row(c->fn)->unfilled || c->n == 1; /* top(x, 1) */
     }
     for (size_t i = 0; i < r->nsources && total && !r->shape->ncalls; i++)
         total = r->inner[i] && is_total(r->inner[i]);
