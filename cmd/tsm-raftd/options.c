@@ -9,9 +9,9 @@
 #include "cli/config_print.h"
 #include "cli/dense.h"
 #include "cli/influx_env.h"
-#include "cli/influx_options.h"
 #include "cli/login.h"
 #include "cli/option_value.h"
+#include "influx_options.h"
 #include "sys/curl_library.h"
 #include "sys/machine.h"
 #include "base/banned.h"
@@ -384,7 +384,7 @@ static const char *add_influxdb_config(void)
         rc = tsm_err_set(&err, TSM_EUSAGE, "%s: has no settings", c.path);
     if (rc == TSM_OK) {
         had_keys = !c.empty;
-        tsm_influx_env_warn_unused(&program, &c);
+        tsm_influx_env_warn_unused(&program, c.variables);
         if (!tsm_influx_options_set(&program, &c, !opt.flush))
             rc = tsm_err_set(&err, TSM_EUSAGE, "%s: cannot serve with these settings", c.path);
     }

@@ -82,15 +82,15 @@ static void warn(const struct tsm_program *p, const char *name, const char *valu
                         s.option, o ? "" : " of tsm-raftd");
 }
 
-static bool is_used(const struct tsm_influx_conf *c, const char *name)
+static bool is_used(const struct tsm_influx_text *used, const char *name)
 {
-    for (const struct tsm_influx_text *i = c ? c->variables : NULL; i; i = i->next)
+    for (const struct tsm_influx_text *i = used; i; i = i->next)
         if (strcmp(i->text, name) == 0)
             return true;
     return false;
 }
 
-void tsm_influx_env_warn_unused(const struct tsm_program *p, const struct tsm_influx_conf *c)
+static void warn_all(const struct tsm_program *p, bool has_conf, const struct tsm_influx_text *used)
 {
     for (char **e = environ; e && *e; e++) {
         const char *equals = strchr(*e, '=');
@@ -98,13 +98,18 @@ void tsm_influx_env_warn_unused(const struct tsm_program *p, const struct tsm_in
             continue;
         struct tsm_arena a = {0};
         const char *name = tsm_arena_str(&a, tsm_str(*e, (size_t)(equals - *e))).p;
-        if (!is_used(c, name))
-            warn(p, name, equals + 1, find_substitute(name, c != NULL, &a));
+        if (!is_used(used, name))
+            warn(p, name, equals + 1, find_substitute(name, has_conf, &a));
         tsm_arena_release(&a);
     }
 }
 
 void tsm_influx_env_warn(const struct tsm_program *p)
 {
-    tsm_influx_env_warn_unused(p, NULL);
+    warn_all(p, false, NULL);
+}
+
+void tsm_influx_env_warn_unused(const struct tsm_program *p, const struct tsm_influx_text *used)
+{
+    warn_all(p, true, used);
 }

@@ -22,10 +22,16 @@ enum tsm_influx_type {
 enum tsm_influx_use {
     TSM_INFLUX_TUNES, /* the key only tunes influxd, and is ignored silently */
     TSM_INFLUX_MAPS,  /* the key's value becomes the value of an option */
-    TSM_INFLUX_RULE,  /* the key's effect depends on other keys: see cli/influx_options.c */
+    TSM_INFLUX_RULE,  /* the effect depends on other keys: see tsm-raftd's influx_options.c */
     /* In an enabled section, a non-default value causes a warning, or prevents the start. */
     TSM_INFLUX_WARNS,
     TSM_INFLUX_STOPS,
+};
+
+/* An element of a linked list of strings. */
+struct tsm_influx_text {
+    const char *text;
+    struct tsm_influx_text *next;
 };
 
 struct tsm_influx_key {

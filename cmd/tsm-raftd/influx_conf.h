@@ -1,17 +1,12 @@
-/* cli/influx_conf.h: the settings that influxd gets from its defaults, influxdb.conf and the
+/* The settings that influxd gets from its defaults, influxdb.conf and the
  * INFLUXDB_* variables. */
-#ifndef TSM_CLI_INFLUX_CONF_H
-#define TSM_CLI_INFLUX_CONF_H
+#ifndef RAFTD_INFLUX_CONF_H
+#define RAFTD_INFLUX_CONF_H
 
 #include <stdint.h>
 
 #include "base/err.h"
 #include "cli/influx_keys.h"
-
-struct tsm_influx_text {
-    const char *text;
-    struct tsm_influx_text *next;
-};
 
 struct tsm_influx_setting {
     const struct tsm_influx_key *key;

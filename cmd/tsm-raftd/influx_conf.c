@@ -1,5 +1,5 @@
-/* cli/influx_conf.c: parses influxdb.conf and the INFLUXDB_* variables by influxd's rules. */
-#include "cli/influx_conf.h"
+/* Parses influxdb.conf and the INFLUXDB_* variables by influxd's rules. */
+#include "influx_conf.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
-/* cli/influx_options.c: applies the table of cli/influx_keys.c, and has the rules for keys that
+/* Applies the table of cli/influx_keys.c, and has the rules for keys that
  * depend on each other. */
-#include "cli/influx_options.h"
+#include "influx_options.h"
 
 #include <pwd.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
-/* cli/influx_options.h: applies InfluxDB's settings to the unset options of tsm-raftd. */
-#ifndef TSM_CLI_INFLUX_OPTIONS_H
-#define TSM_CLI_INFLUX_OPTIONS_H
+/* Applies InfluxDB's settings to the unset options of tsm-raftd. */
+#ifndef RAFTD_INFLUX_OPTIONS_H
+#define RAFTD_INFLUX_OPTIONS_H
 
-#include "cli/influx_conf.h"
+#include "influx_conf.h"
 #include "cli/options.h"
 
 /* Sets each unset option to a copy of its setting in c, and logs unsupported settings. Returns
