@@ -9,6 +9,7 @@
 #include <snappy-c.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/banned.h"
 
@@ -414,8 +415,8 @@ void tsm_influx_wal_delete(struct tsm_buf *out, struct tsm_str payload)
     size_t len = snappy_max_compressed_length(payload.n);
     uint8_t *p = tsm_buf_room(out, HEAD + len);
     p[0] = KIND_DELETE_RANGE;
-    if (snappy_compress(payload.p, payload.n, (char *)p + HEAD, &len) != SNAPPY_OK)
-        abort(); /* there is room */
+    snappy_status rc = snappy_compress(payload.p, payload.n, (char *)p + HEAD, &len);
+    TSM_ASSERT(rc == SNAPPY_OK); /* there is room */
     tsm_put_be32(p + 1, (uint32_t)len);
     out->len += HEAD + len;
 }

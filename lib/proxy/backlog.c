@@ -18,6 +18,7 @@
 #include <xxhash.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "format/wal.h"
 #include "sys/ignored_files.h"
@@ -280,6 +281,7 @@ static int begin_segment(struct tsm_backlog *b, struct tsm_err *err)
     if (b->fd < 0)
         return rc;
     pthread_mutex_lock(&b->mutex);
+    TSM_ASSERT(b->n == 0 || b->segments[b->n - 1].ended);
     TSM_GROW(b->segments, b->n + 1, b->cap);
     b->segments[b->n++] = (struct segment){.number = number};
     pthread_mutex_unlock(&b->mutex);
@@ -324,6 +326,7 @@ static bool may_have_secrets(struct tsm_parcel *const *parcels, size_t n)
 int tsm_backlog_append(struct tsm_backlog *b, struct tsm_parcel *const *parcels, size_t n,
                        struct tsm_err *err)
 {
+    TSM_ASSERT(n > 0);
     uint64_t last = b->used;
     b->used += n;
     tsm_buf_reset(&b->records);
@@ -334,6 +337,7 @@ int tsm_backlog_append(struct tsm_backlog *b, struct tsm_parcel *const *parcels,
         rc = write_records(b, err);
     if (rc == TSM_OK) {
         pthread_mutex_lock(&b->mutex);
+        TSM_ASSERT(b->n > 0 && b->segments[b->n - 1].number == b->number);
         struct segment *s = &b->segments[b->n - 1];
         s->size += b->records.len;
         b->state.bytes += b->records.len;
@@ -375,6 +379,7 @@ static void drop_first(struct tsm_backlog *b)
 {
     pthread_mutex_lock(&b->mutex);
     struct segment s = b->segments[0];
+    TSM_ASSERT(s.ended && b->at == s.size);
     memmove(b->segments, b->segments + 1, --b->n * sizeof *b->segments);
     b->state.bytes -= s.size - b->at;
     pthread_mutex_unlock(&b->mutex);
@@ -393,6 +398,7 @@ static int read_piece(struct tsm_backlog *b, const struct segment *s, size_t wan
                       struct tsm_err *err)
 {
     const struct tsm_fs *fs = b->opt.fs;
+    TSM_ASSERT(b->at < s->size);
     uint64_t left = s->size - b->at;
     size_t n = left < want ? (size_t)left : want;
     char *path = path_of(b, s->number, "");
@@ -493,6 +499,7 @@ static bool take_records(struct tsm_backlog *b, const struct segment *s, size_t 
 static void advance(struct tsm_backlog *b, size_t n, bool taken)
 {
     pthread_mutex_lock(&b->mutex);
+    TSM_ASSERT(b->at + n <= b->segments[0].size && n <= b->state.bytes);
     b->at += n;
     b->state.bytes -= n;
     b->state.taken = taken ? n : 0;
@@ -505,6 +512,7 @@ int tsm_backlog_next(struct tsm_backlog *b, size_t most, struct tsm_backlog_batc
     /* What was on its way has to be together again. */
     size_t want = b->sent > b->state.done ? SIZE_MAX : PIECE;
     uint64_t known;
+    TSM_ASSERT(b->state.taken == 0); /* the previous batch has left */
     tsm_backlog_batch_release(batch);
     for (;;) {
         pthread_mutex_lock(&b->mutex);
@@ -559,6 +567,7 @@ static int write_done(struct tsm_backlog *b, uint64_t done, uint64_t sent,
 int tsm_backlog_send(struct tsm_backlog *b, const struct tsm_backlog_batch *batch,
                      struct tsm_err *err)
 {
+    TSM_ASSERT(b->state.taken > 0 && batch->last > b->state.done);
     b->sent = batch->last;
     b->id = batch->id;
     return write_done(b, b->state.done, batch->last, &batch->id, err);
@@ -567,6 +576,7 @@ int tsm_backlog_send(struct tsm_backlog *b, const struct tsm_backlog_batch *batc
 int tsm_backlog_leave(struct tsm_backlog *b, const struct tsm_backlog_batch *batch,
                       struct tsm_err *err)
 {
+    TSM_ASSERT(b->state.taken > 0 && batch->last > b->state.done);
     int rc = write_done(b, batch->last, 0, &(struct tsm_write_id){0}, err);
     if (rc != TSM_OK)
         return rc;
@@ -637,6 +647,7 @@ static int sift_segment(struct tsm_backlog *b, struct segment *s, const struct t
     struct tsm_buf old = {0}, new = {0};
     char *path = path_of(b, s->number, "");
     bool changed = false;
+    TSM_ASSERT(b->at == 0); /* offsets change when the file is replaced */
     int rc = tsm_fs_read_file(b->opt.fs, path, SIZE_MAX, &old, err);
     if (rc == TSM_OK && old.len < s->size) /* it was replaced, although that seemed to fail */
         set_size(b, s, old.len);

@@ -4,6 +4,7 @@
 #include <pthread.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/job.h"
 #include "base/time.h"
 #include "proxy/rejects.h"
@@ -109,6 +110,7 @@ void tsm_drain_give_up(struct tsm_drain *d, const struct tsm_parcel *p, struct t
     const struct tsm_backlog_batch b = {
         .database = p->database, .rp = p->rp, .content = p->content};
     struct tsm_err err;
+    TSM_ASSERT(p->kind == TSM_PARCEL_STATEMENT);
     pthread_mutex_lock(&d->working);
     if (give_up(d, &b, why, &err) != TSM_OK || tsm_file_sync(&d->rejects, &err) != TSM_OK)
         say(d, err.msg);
@@ -213,6 +215,7 @@ static int leave(struct tsm_drain *d, struct tsm_err *err)
 static bool send_batch(struct tsm_drain *d)
 {
     struct tsm_err err = {0};
+    TSM_ASSERT(d->batch.last > 0);
     forget_rejects(d);
     int rc = offer(d, false, &err);
     if (rc == TSM_EMOVED)

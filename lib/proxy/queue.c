@@ -12,6 +12,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/job.h"
 #include "base/time.h"
 #include "base/wait.h"
@@ -79,6 +80,7 @@ static bool is_flying(const struct tsm_queue *q, const struct tsm_parcel *p)
 static void fly(struct tsm_queue *q, const struct list *l)
 {
     for (struct item *i = l->first; i; i = i->next) {
+        TSM_ASSERT(!i->flies && i->way != TSM_WAY_SPOOL);
         i->flies = true;
         for (uint64_t k = 0; i->parcel->series && k < i->parcel->points; k++)
             q->flying[i->parcel->series[k]]++;
@@ -110,6 +112,7 @@ static void finish(struct tsm_queue *q, struct list *l, const struct tsm_deliver
         bytes += i->parcel->content.len;
     pthread_mutex_lock(&q->mutex);
     land(q, l);
+    TSM_ASSERT(q->state.pending_bytes >= bytes);
     q->state.pending_bytes -= bytes; /* before a client hears of it, and sends more */
     if (bytes && d->code == TSM_OK && !d->spooled)
         q->moved_at = tsm_monotonic();
@@ -348,6 +351,7 @@ static struct list take_batch(struct tsm_queue *q)
 static void tell(struct tsm_queue *q, struct list *batch, enum tsm_delivery_end end,
                  const struct tsm_delivery *d)
 {
+    TSM_ASSERT(end != TSM_DELIVERY_FAILED && end != TSM_DELIVERY_MOVED);
     tsm_target_end_id(q->opt.target, &batch->first->id);
     struct tsm_delivered result = {
         /* In a cluster the name may exist again: the metadata group is asked for the next try. */
@@ -565,6 +569,7 @@ static void keep_list(struct tsm_queue *q, struct list *l)
     size_t n = 0, cap = 0;
     struct tsm_err err = {0};
     for (const struct item *i = l->first; i; i = i->next) {
+        TSM_ASSERT(!i->flies && i->way != TSM_WAY_DIRECT);
         TSM_GROW(parcels, n + 1, cap);
         parcels[n++] = i->parcel;
     }
@@ -776,6 +781,7 @@ void tsm_queue_close(struct tsm_queue *q)
     if (!q)
         return;
     tsm_queue_stop(q);
+    TSM_ASSERT(!q->direct.first && !q->keeping);
     tsm_free(q->flying);
     tsm_drain_close(q->drain);
     tsm_backlog_close(q->backlog);

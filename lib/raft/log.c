@@ -14,6 +14,7 @@
 #include <xxhash.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/time.h"
 #include "raft/log_impl.h"
 #include "sys/ignored_files.h"
@@ -33,6 +34,7 @@ char *tsm_raft_log_segment_path(const char *dir, uint64_t number)
 /* Waits until nobody reads it. The caller holds the mutex. */
 static void drop_segment(struct tsm_raft_log *l, size_t i)
 {
+    TSM_ASSERT(i < l->nsegments && (i == 0 || i == l->nsegments - 1)); /* no hole opens */
     struct tsm_raft_segment *s = l->segments[i];
     l->nsegments--;
     memmove(l->segments + i, l->segments + i + 1, (l->nsegments - i) * sizeof *l->segments);
@@ -75,6 +77,8 @@ void tsm_raft_log_note(struct tsm_raft_log *l, const struct tsm_raft_log_entry *
 {
     if (e->index <= l->last)
         tsm_raft_log_cut(l, e->index);
+    TSM_ASSERT(!l->nterms || l->terms[l->nterms - 1].first < e->index);
+    TSM_ASSERT(!l->nchanges || l->changes[l->nchanges - 1].index < e->index);
     l->last = e->index;
     if (!l->nterms || l->terms[l->nterms - 1].term != e->term) {
         TSM_GROW(l->terms, l->nterms + 1, l->capterms);
@@ -248,6 +252,7 @@ static int begin_segment(struct tsm_raft_log *l, uint64_t first, size_t bytes,
 static void take_entries(struct tsm_raft_log *l, const struct tsm_raft_log_entry *entries, size_t n,
                          struct tsm_raft_segment *s, bool begun)
 {
+    TSM_ASSERT(begun ? s->first == entries[0].index : s == l->segments[l->nsegments - 1]);
     for (size_t i = 0; i < n; i++)
         tsm_raft_log_note(l, &entries[i]);
     tsm_raft_segment_note(s, entries, n);
@@ -266,6 +271,7 @@ static void take_entries(struct tsm_raft_log *l, const struct tsm_raft_log_entry
 int tsm_raft_log_append(struct tsm_raft_log *l, const struct tsm_raft_log_entry *entries, size_t n,
                         struct tsm_err *err)
 {
+    TSM_ASSERT(n > 0 && entries[n - 1].index - entries[0].index == n - 1);
     struct tsm_raft_segment *s = l->nsegments ? l->segments[l->nsegments - 1] : NULL, *begun = NULL;
     size_t bytes = tsm_raft_segment_bytes(entries, n);
     int rc = tsm_raft_log_resume(l, err);
@@ -332,9 +338,11 @@ int tsm_raft_log_read(struct tsm_raft_log *l, uint64_t index, size_t most, struc
     if (!s)
         return tsm_err_set(err, TSM_ENOTFOUND, "%s: has no entry %" PRIu64, l->dir, index);
     int rc = tsm_raft_segment_read(s, from, end, index, most, out, err);
+    TSM_ASSERT(rc != TSM_OK || out->n > 0);
     if (rc == TSM_OK && out->n > last - index + 1)
         out->n = last - index + 1; /* the file has more, which has been cut off */
     pthread_mutex_lock(&l->mutex);
+    TSM_ASSERT(s->readers > 0);
     if (--s->readers == 0)
         pthread_cond_broadcast(&l->unread);
     pthread_mutex_unlock(&l->mutex);

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/sort.h"
 #include "raft/log_impl.h"
 #include "sys/unshare.h"
@@ -136,6 +137,7 @@ static void on_entry(void *ctx, const struct tsm_raft_log_entry *e)
 static void forget_segments(struct tsm_raft_log *l)
 {
     for (size_t i = 0; i < l->nsegments; i++) {
+        TSM_ASSERT(l->segments[i]->readers == 0);
         tsm_raft_segment_close(l->segments[i]);
         tsm_free(l->segments[i]);
     }
@@ -321,6 +323,7 @@ static void remove_leftovers(struct tsm_raft_log *l)
 
 int tsm_raft_log_resume(struct tsm_raft_log *l, struct tsm_err *err)
 {
+    TSM_ASSERT(!l->lossy); /* a damaged log is only salvaged, never written */
     if (l->mark_fd >= 0)
         return TSM_OK;
     struct tsm_raft_segment *s = l->nsegments ? l->segments[l->nsegments - 1] : NULL;
@@ -389,6 +392,7 @@ void tsm_raft_log_close(struct tsm_raft_log *l)
 {
     if (!l)
         return;
+    TSM_ASSERT(l->nremoved == 0);
     if (l->mark_fd >= 0)
         l->fs->close(l->fs->ctx, l->mark_fd);
     forget_segments(l);

@@ -122,7 +122,7 @@ class Machine(contextlib.ExitStack):
         self.programs = programs
         self.root, self.other_disk = self.folder_on(DISK or fast_disk()), self.folder_on(None)
         self.backup_disk = self.folder_on(BACKUPS) if BACKUPS else self.root
-        kept = "PATH", "LLVM_PROFILE_FILE"
+        kept = "PATH", "LLVM_PROFILE_FILE", "TSM_TEST_ASSERTIONS"
         self.env = {k: v for k, v in os.environ.items() if k in kept or "SAN_OPTIONS" in k}
         self.env["HOME"] = str(self.root)
         self.numbers = itertools.count(1)

@@ -186,6 +186,22 @@ linter_runs() {
     done
 }
 
+@test "a broken precondition aborts, and fails a program that ignores the exit status" {
+    local lib=$BATS_TEST_DIRNAME/../../lib
+    printf '%s\n' '#include "store/memory/slab.h"' \
+        'int main(void) { struct tsm_slab s = {0}; tsm_slab_unhold(&s, 0); }' >faulty.c
+    cc -D_GNU_SOURCE -I"$lib" -ffunction-sections -Wl,--gc-sections -o faulty faulty.c \
+        "$lib"/{store/memory/slab,base/assert}.c
+    ulimit -c 0
+    run env -u TSM_TEST_ASSERTIONS ./faulty
+    [[ $status -eq 134 && $output == *'slab.c:'*'assertion failed: '*'holders > 0' ]]
+    program tests/interop/a.test 0 '1..1\nok 1 a'
+    sed -i '$i ./faulty 2>/dev/null' tests/interop/a.test
+    run bash tests/run.sh interop
+    [[ $status -eq 1 && $output == *'holders > 0'* ]]
+    [ "${lines[-1]}" = "1 passed, 1 failed, 0 skipped" ]
+}
+
 # reported WORDS: faulty.c fails a program that ignores its exit status, with these words.
 reported() {
     cc -w -g -fsanitize=address,undefined -fno-sanitize-recover=all -o faulty faulty.c ||

@@ -13,6 +13,7 @@
 #include "base/account.h"
 #include "base/alloc.h"
 
+#include "base/assert.h"
 #include "base/banned.h"
 
 enum { STEP = 64 << 10, GZIP = 16, WHOLE_MOST = 4 << 20, RATIO_MOST = 1032 /* of deflate */ };
@@ -143,8 +144,8 @@ int tsm_gunzip_end(struct tsm_gunzip *g, uint64_t limit, struct tsm_buf *out, st
 void tsm_gzip(struct tsm_buf *out, struct tsm_str text)
 {
     z_stream z = {.zalloc = tsm_zlib_alloc, .zfree = tsm_zlib_free};
-    if (deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, MAX_WBITS + GZIP, 8, Z_DEFAULT_STRATEGY) != Z_OK)
-        abort();
+    int rc = deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, MAX_WBITS + GZIP, 8, Z_DEFAULT_STRATEGY);
+    TSM_ASSERT(rc == Z_OK); /* tsm_zlib_alloc() never fails */
     size_t room = deflateBound(&z, text.n);
     z.next_in = (uint8_t *)(uintptr_t)text.p;
     z.avail_in = (unsigned)text.n;

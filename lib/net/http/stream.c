@@ -10,6 +10,7 @@
 #include <zlib.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "net/http/loop.h"
@@ -46,9 +47,10 @@ struct tsm_stream *tsm_stream_new(struct tsm_request *r, bool gzip)
     pthread_mutex_init(&s->mutex, NULL);
     pthread_cond_init(&s->room, NULL);
     s->z = (z_stream){.zalloc = tsm_zlib_alloc, .zfree = tsm_zlib_free};
-    if (gzip && deflateInit2(&s->z, Z_BEST_SPEED, Z_DEFLATED, MAX_WBITS + GZIP, 8,
-                             Z_DEFAULT_STRATEGY) != Z_OK)
-        abort();
+    if (!gzip)
+        return s;
+    int rc = deflateInit2(&s->z, Z_BEST_SPEED, Z_DEFLATED, MAX_WBITS + GZIP, 8, Z_DEFAULT_STRATEGY);
+    TSM_ASSERT(rc == Z_OK); /* tsm_zlib_alloc() never fails */
     return s;
 }
 

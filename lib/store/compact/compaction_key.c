@@ -7,6 +7,7 @@
 #include "store/compact/compaction_key.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "codec/block.h"
 #include "store/memory/column.h"
@@ -122,6 +123,7 @@ static int encode(struct tsm_key_merger *m, const struct tsm_values *v, size_t f
 /* Encodes the values [from, to) of pending. */
 static int put_block(struct tsm_key_merger *m, size_t from, size_t to, struct tsm_err *err)
 {
+    TSM_ASSERT(from < to && to - from <= TSM_BLOCK_POINTS);
     return encode(m, &m->pending, from, to, m->dense, err);
 }
 
@@ -140,6 +142,7 @@ static int copy_block(struct tsm_key_merger *m, const struct tsm_piece *piece, s
                       struct tsm_err *err)
 {
     const struct tsm_entry *e = &piece->entry;
+    TSM_ASSERT(m->pending.n == 0); /* a block never overtakes decoded values */
     if ((piece->file->dense != NULL) != m->dense)
         return convert_block(m, piece, err);
     const uint8_t *bytes = piece->file->map.data + e->offset + CRC_SIZE;
@@ -212,6 +215,7 @@ static int cut(struct tsm_key_merger *m, bool all, struct tsm_err *err)
 static int add_values(struct tsm_key_merger *m, const struct tsm_values *v, size_t from, size_t to,
                       struct tsm_err *err)
 {
+    TSM_ASSERT(!m->held.file);
     if (m->pending.n == 0)
         tsm_values_reset(&m->pending, v->type, 2 * TSM_BLOCK_POINTS);
     tsm_values_append(&m->pending, v, from, to);
@@ -284,6 +288,7 @@ static int take_block(struct tsm_key_merger *m, const struct tsm_piece *piece, s
     rc = open_up(m, join, err);
     if (rc == TSM_OK && join)
         return join_block(m, piece, err);
+    TSM_ASSERT(!m->held.file);
     m->held = *piece;
     m->held_points = points;
     return rc;
@@ -369,6 +374,7 @@ void tsm_key_merger_free(struct tsm_key_merger *m)
 
 void tsm_key_merger_begin(struct tsm_key_merger *m, size_t from, size_t to)
 {
+    TSM_ASSERT(from <= to && to <= m->inputs->nkeys);
     m->key = from;
     m->end = to;
     m->inside = false;
@@ -378,6 +384,7 @@ void tsm_key_merger_begin(struct tsm_key_merger *m, size_t from, size_t to)
 
 static int begin_key(struct tsm_key_merger *m, struct tsm_err *err)
 {
+    TSM_ASSERT(!m->held.file && m->pending.n == 0); /* nothing is left of the previous key */
     int rc = count_inputs(m, err);
     m->inside = true;
     return rc == TSM_OK ? tsm_scan_start_pieces(m->scan, m->inputs, m->key, err) : rc;
@@ -390,6 +397,7 @@ static void mark_key(struct tsm_key_merger *m)
     size_t before = o->nkeys ? o->keys[o->nkeys - 1].end : 0;
     if (o->n == before)
         return;
+    TSM_ASSERT(!o->nkeys || o->keys[o->nkeys - 1].key < m->key);
     TSM_GROW(o->keys, o->nkeys + 1, o->capkeys);
     o->keys[o->nkeys++] = (struct tsm_out_key){m->key, o->n};
 }
@@ -418,6 +426,7 @@ int tsm_key_merger_run(struct tsm_key_merger *m, struct tsm_out_blocks *out, siz
 {
     struct tsm_scan_figures before = *tsm_scan_figures(m->scan);
     int rc = TSM_OK;
+    TSM_ASSERT(out->n == 0 && limit > 0);
     m->out = out;
     while (rc == TSM_OK && m->key < m->end && memory_of(out) < limit)
         rc = step(m, err);

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/parallel.h"
 #include "base/time.h"
 #include "base/wait.h"
@@ -185,6 +186,7 @@ static int write_blocks(struct writing *w, const struct tsm_out_blocks *out, str
             note_block(w->m, !b->copied);
         }
     }
+    TSM_ASSERT(i == out->n); /* each block belongs to a key */
     return keep_pace(w, err);
 }
 
@@ -209,6 +211,7 @@ static int emit(void *ctx, size_t task, void *slot, struct tsm_err *err)
 {
     struct writing *w = ctx;
     struct result *r = slot;
+    TSM_ASSERT(task % FORGET_TASKS == w->tasks_kept); /* tasks are written in order */
     int rc = write_blocks(w, &r->out, err);
     add_figures(w, &r->out);
     for (bool done = !r->rest; rc == TSM_OK && !done;) {
@@ -312,6 +315,7 @@ void tsm_merge_release(struct tsm_merge *m)
 
 int tsm_merge_write(struct tsm_merge *m, struct tsm_err *err)
 {
+    TSM_ASSERT(m->outputs.n == 0 && m->in_points == 0);
     struct writing w = {.m = m, .due = tsm_monotonic()};
     w.at = tsm_calloc(m->inputs->nfiles + 1, sizeof *w.at);
     int rc = TSM_OK;

@@ -2,6 +2,7 @@
 #include "store/compact/compaction_output.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
@@ -21,6 +22,7 @@ static int begin_file(struct tsm_merge_outputs *o, struct tsm_err *err)
 {
     char text[TSM_NAME_MAX];
     struct tsm_output_file f = {.name = o->first};
+    TSM_ASSERT(o->n == 0 || last_file(o)->tmp); /* the previous file is finished */
     if (o->n >= TSM_LAST_LEVEL - o->first.level)
         return tsm_err_set(err, TSM_ELIMIT, "%s: no level is left for another output", o->dir);
     f.name.level += (uint32_t)o->n;
@@ -45,6 +47,7 @@ static int begin_file(struct tsm_merge_outputs *o, struct tsm_err *err)
 static int end_file(struct tsm_merge_outputs *o, bool last, struct tsm_err *err)
 {
     struct tsm_output_file *f = last_file(o);
+    TSM_ASSERT(f->writer && !f->tmp);
     name_origins(o, last);
     int rc = tsm_writer_finish(f->writer, &f->tmp, err);
     f->size = tsm_writer_size(f->writer);
@@ -76,6 +79,7 @@ int tsm_outputs_end(struct tsm_merge_outputs *o, struct tsm_err *err)
 int tsm_outputs_install(struct tsm_merge_outputs *o, struct tsm_err *err)
 {
     int rc = TSM_OK;
+    TSM_ASSERT(o->n == 0 || (last_file(o)->writer && last_file(o)->tmp)); /* all are finished */
     for (size_t i = 0; i < o->n && rc == TSM_OK; i++) {
         rc = tsm_writer_install(o->files[i].writer, err);
         o->files[i].writer = NULL;

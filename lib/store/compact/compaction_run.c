@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "store/compact/compaction_deletes.h"
 #include "store/compact/compaction_files.h"
 #include "store/compact/compaction_merge.h"
@@ -188,6 +189,7 @@ static int install_outputs(struct job *j, struct tsm_err *err)
                                       .verb = TSM_INVENTORY_WRITE,
                                       .paths = paths,
                                       .n = outputs->n};
+    TSM_ASSERT(j->merge.out_points == j->merge.figures.points); /* all values were verified */
     int rc = tsm_compaction_lock_deletes(run, &lock, err);
     if (rc == TSM_OK)
         rc = tsm_compaction_check_inventory(run, err);
@@ -198,6 +200,7 @@ static int install_outputs(struct job *j, struct tsm_err *err)
     if (rc == TSM_OK)
         rc = tsm_outputs_install(outputs, err);
     rc = tsm_inventory_record(&edit, rc, err);
+    TSM_ASSERT(rc != TSM_OK || !outputs->n || !outputs->files[outputs->n - 1].writer);
     tsm_free(paths);
     if (rc == TSM_OK)
         rc = tsm_compaction_remove_files(run->fs, run->dir, j->paths, j->c->ninputs,

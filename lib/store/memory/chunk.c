@@ -1,6 +1,7 @@
 /* store/memory/chunk.c: lists of chunks. They have 64, 128, 256, 512 bytes, and then 1 KiB. */
 #include "store/memory/chunk.h"
 
+#include "base/assert.h"
 #include "base/banned.h"
 
 enum { LARGEST_CLASS = TSM_CHUNK_CLASSES - 1, WIDE = 8 };
@@ -143,6 +144,7 @@ void tsm_chunks_read(const struct tsm_chunk *list, size_t n, uint64_t *slots, in
 {
     for (const struct tsm_chunk *k = list; k; k = k->older) {
         size_t count = tsm_chunk_place(k, n);
+        TSM_ASSERT(count <= k->cap && count <= n);
         n -= count;
         read_slots(k, 0, count, slots + n);
         if (k->times)
@@ -161,6 +163,7 @@ void tsm_chunks_free(struct tsm_slab *slab, struct tsm_recent_times *recent, str
 {
     while (list) {
         struct tsm_chunk *older = list->older;
+        TSM_ASSERT(!list->times || list->times->shares > 0);
         if (list->times && --list->times->shares == 0) {
             if (recent->of[list->class] == list->times)
                 recent->of[list->class] = NULL;

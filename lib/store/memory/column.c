@@ -10,10 +10,10 @@
  */
 #include "store/memory/column.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/banned.h"
 
 /* Strings, one after the other: 4 bytes length, bytes. */
@@ -126,6 +126,7 @@ static size_t slots_allowed(const struct tsm_column *c, size_t n)
 /* slots has room for the gaps, too. */
 static void read_tail(const struct tsm_column *c, int64_t *times, uint64_t *slots)
 {
+    TSM_ASSERT(c->n <= c->slots && c->slots <= SLOTS_MOST);
     tsm_chunks_read(c->tail, c->slots, slots, times);
     if (!c->tail || c->tail->times)
         return;
@@ -172,6 +173,7 @@ static uint64_t find_step(const struct tsm_column *c, const int64_t *t, size_t n
 static void set_tail(struct tsm_column_memory *m, struct tsm_column *c, const int64_t *t,
                      const uint64_t *slots, size_t n)
 {
+    TSM_ASSERT(m->gaps >= (size_t)(c->slots - c->n));
     tsm_chunks_free(&m->slab, &m->recent, c->tail);
     m->gaps -= (size_t)(c->slots - c->n);
     c->tail = NULL;
@@ -193,6 +195,7 @@ static void renew_tail(struct tsm_column_memory *m, struct tsm_column *c, int64_
 {
     struct rows r;
     size_t at = r.n = c->n;
+    TSM_ASSERT(c->n < TAIL_MOST);
     read_tail(c, r.t, r.slots);
     while (at > 0 && r.t[at - 1] >= t)
         at--;
@@ -271,6 +274,8 @@ static void set_values(struct tsm_values *out, const uint64_t *slots, size_t n)
 static void keep_block(struct tsm_column_memory *m, struct tsm_column *c,
                        const struct tsm_values *v, struct tsm_str bytes)
 {
+    TSM_ASSERT(v->n > 0 && v->n <= TSM_BLOCK_POINTS);
+    TSM_ASSERT(!c->blocks || c->blocks->tmax < v->t[0]);
     struct tsm_encoded *block = tsm_arena_alloc(&m->arena, sizeof *block + bytes.n);
     *block = (struct tsm_encoded){
         .older = c->blocks, .tmin = v->t[0], .tmax = v->t[v->n - 1], .len = (uint32_t)bytes.n};
@@ -289,11 +294,12 @@ static void encode_tail(struct tsm_column_memory *m, struct tsm_column *c)
     memcpy(m->values.t, r.t, n * sizeof *r.t);
     set_values(&m->values, r.slots, n);
     tsm_buf_reset(&m->block);
-    if (tsm_block_encode(&m->block, &m->values, 0, n, NULL) != TSM_OK)
-        abort(); /* only NaN and the infinities cannot be encoded, and they are never added */
+    int rc = tsm_block_encode(&m->block, &m->values, 0, n, NULL);
+    TSM_ASSERT(rc == TSM_OK); /* only NaN and the infinities fail, and they are never added */
     keep_block(m, c, &m->values, tsm_buf_view(&m->block));
     set_tail(m, c, r.t + n, r.slots + n, c->n - n);
     if (c->side) {
+        TSM_ASSERT(!c->side->text || c->n == 0); /* no slot points into the freed strings */
         free_text(&m->slab, c->side->text);
         c->side->text = NULL;
         c->side->text_bytes = 0;
@@ -365,6 +371,7 @@ void tsm_column_tail(const struct tsm_column *c, struct tsm_values *out)
 
 void tsm_column_newest(const struct tsm_column *c, struct tsm_values *out)
 {
+    TSM_ASSERT(c->n > 0);
     uint64_t slot = tsm_chunks_last(c->tail, c->slots);
     tsm_values_reset(out, c->field->type, 1);
     out->t[0] = c->newest;

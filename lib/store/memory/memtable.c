@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/map.h"
 #include "base/banned.h"
 
@@ -40,6 +41,7 @@ struct tsm_memtable *tsm_memtable_share(struct tsm_memtable *m)
 
 void tsm_memtable_forget_before(struct tsm_memtable *m)
 {
+    TSM_ASSERT(!tsm_slab_is_held(&m->memory.slab));
     for (struct tsm_slice_before *b = m->before, *next; b; b = next) {
         next = b->next;
         b->series->before = NULL;
@@ -197,6 +199,8 @@ static void insert_slice(struct tsm_memtable *m, struct tsm_mem_series *s, uint3
                          struct tsm_slice slice)
 {
     struct tsm_slices *all = s->all;
+    TSM_ASSERT(at == 0 || all->items[at - 1].shard < slice.shard);
+    TSM_ASSERT(at == all->n || slice.shard < all->items[at].shard);
     if (((size_t)TSM_SLAB_MIN << all->class) < sizeof *all + (all->n + 1) * sizeof *all->items) {
         s->all = new_slices(m, all->class + 1, all);
         tsm_slab_free(&m->memory.slab, all, all->class);
@@ -210,8 +214,10 @@ static void insert_slice(struct tsm_memtable *m, struct tsm_mem_series *s, uint3
 void tsm_memtable_empty_stage(struct tsm_memtable *m, struct tsm_mem_series *s)
 {
     struct tsm_stage *stage = tsm_memtable_stage(m, s);
-    if (stage && stage->n)
-        tsm_stage_empty(&m->stages, stage, &m->memory, s->slice.columns);
+    if (!stage || !stage->n)
+        return;
+    TSM_ASSERT(stage->shard == s->slice.shard && stage->form->n <= s->slice.ncolumns);
+    tsm_stage_empty(&m->stages, stage, &m->memory, s->slice.columns);
 }
 
 void tsm_memtable_open_slice(struct tsm_memtable *m, struct tsm_mem_series *s, uint32_t shard)
@@ -299,6 +305,7 @@ static uint32_t add_column(struct tsm_memtable *m, struct tsm_mem_series *s,
                            const struct tsm_memtable_shard *shard, struct tsm_field_def *def)
 {
     struct tsm_slice *sl = &s->slice;
+    TSM_ASSERT(sl->shard == shard->index);
     if (m->watched)
         note_made(m, s, shard->types, def);
     reserve_columns(m, sl, 1);
@@ -475,6 +482,8 @@ static bool is_kept(const struct tsm_memtable *m, const struct tsm_mem_series *s
 void tsm_memtable_keep_before(struct tsm_memtable *m, struct tsm_mem_series *s)
 {
     const struct tsm_slice *sl = &s->slice;
+    TSM_ASSERT(tsm_slab_is_held(&m->memory.slab));
+    TSM_ASSERT(!s->raw.note || !tsm_memtable_stage(m, s)->n); /* the copy must have all rows */
     if (is_kept(m, s))
         return;
     size_t bytes = sizeof *s->before + sl->ncolumns * sizeof *s->before->columns;
@@ -689,6 +698,7 @@ uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *bat
     struct model model = {0};
     struct staged staged = {0};
     uint32_t added = 0;
+    TSM_ASSERT(n <= TSM_MEMTABLE_GROUP);
     prefetch_keys(m, points, n);
     for (size_t i = 0; i < n; i++) {
         const struct tsm_point *p = &points[i];

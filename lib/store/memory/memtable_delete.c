@@ -1,6 +1,7 @@
 /* store/memory/memtable_delete.c: removing the values of a key or a shard from a memtable. */
 #include "store/memory/memtable_impl.h"
 
+#include "base/assert.h"
 #include "base/map.h"
 #include "store/memory/column_cut.h"
 #include "base/banned.h"
@@ -69,6 +70,7 @@ static void clear_series(struct tsm_memtable *m, struct tsm_mem_series *s, uint3
         m->finder_bytes -= tsm_finder_bytes(&m->finders[sl->finder - 1]);
         tsm_finder_release(&m->finders[sl->finder - 1]);
     }
+    TSM_ASSERT(m->slices > 0 && m->unused + sl->ncolumns <= m->columns);
     m->unused += sl->ncolumns;
     m->slices--;
     sl->ncolumns = 0;

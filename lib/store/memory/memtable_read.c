@@ -1,9 +1,8 @@
 /* store/memory/memtable_read.c: what a memtable tells its readers, and of its size. */
 #include "store/memory/memtable_impl.h"
 
-#include <stdlib.h>
-
 #include "base/account.h"
+#include "base/assert.h"
 #include "base/banned.h"
 
 enum {
@@ -14,6 +13,7 @@ enum {
 
 void tsm_memtable_watch(struct tsm_memtable *m)
 {
+    TSM_ASSERT(m->columns == 0);
     m->watched = true;
 }
 
@@ -34,6 +34,7 @@ size_t tsm_memtable_cleared(const struct tsm_memtable *m, uint32_t shard)
 const struct tsm_made_column *tsm_memtable_made_then(const struct tsm_memtable *m, uint32_t shard,
                                                      size_t cleared)
 {
+    TSM_ASSERT(shard < m->nmade && cleared <= m->made[shard].cleared);
     return m->made[shard].columns + cleared;
 }
 
@@ -53,6 +54,7 @@ uint32_t tsm_memtable_columns(const struct tsm_memtable *m)
 
 unsigned tsm_memtable_hold(struct tsm_memtable *m)
 {
+    TSM_ASSERT(m->watched);
     m->seen = (uint32_t)m->columns;
     return tsm_slab_hold(&m->memory.slab);
 }
@@ -136,6 +138,7 @@ void tsm_memtable_settle(struct tsm_memtable *m)
     for (size_t i = 0; m->stages.n && i <= m->index.mask; i++)
         if (m->index.slots[i].entry)
             tsm_memtable_empty_stage(m, (struct tsm_mem_series *)m->index.slots[i].entry);
+    TSM_ASSERT(m->stages.gaps == 0);
     tsm_memtable_note_sizes(m);
 }
 
@@ -144,8 +147,7 @@ void tsm_memtable_each(const struct tsm_memtable *m,
 {
     for (size_t i = 0; i <= m->index.mask; i++) {
         const struct tsm_mem_series *s = (struct tsm_mem_series *)m->index.slots[i].entry;
-        if (s && s->raw.note && tsm_memtable_stage(m, s)->n)
-            abort(); /* these rows would be lost */
+        TSM_ASSERT(!s || !s->raw.note || !tsm_memtable_stage(m, s)->n); /* no row is left staged */
         if (s && s->same == s)
             each(ctx, s);
     }

@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/banned.h"
 
 enum {
@@ -113,6 +114,7 @@ static bool is_cut_to_size(size_t size)
 
 void *tsm_slab_alloc_size(struct tsm_slab *s, size_t size)
 {
+    TSM_ASSERT(size % TSM_SLAB_MIN == 0);
     return is_cut_to_size(size) ? cut(s, size) : tsm_slab_alloc(s, tsm_slab_class(size));
 }
 
@@ -157,6 +159,7 @@ unsigned tsm_slab_hold(struct tsm_slab *s)
 
 void tsm_slab_unhold(struct tsm_slab *s, unsigned epoch)
 {
+    TSM_ASSERT(epoch < 2 && s->kept[epoch].holders > 0);
     s->kept[epoch].holders--;
     unsigned other = 1 - s->epoch;
     if (s->kept[other].holders)

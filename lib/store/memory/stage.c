@@ -2,6 +2,7 @@
 #include "store/memory/stage.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/banned.h"
 
 enum {
@@ -44,6 +45,7 @@ uint32_t tsm_stage_begin(struct tsm_stages *all, struct tsm_slab *slab, uint32_t
                          const struct tsm_column *columns, uint32_t n, uint32_t shard)
 {
     struct tsm_stage *s = number ? all->all[number - 1] : NULL;
+    TSM_ASSERT(!s || s->n == 0);
     if (n < TSM_STAGE_LEAST || n > TSM_STAGE_FIELDS ||
         (columns->n < LEAST_VALUES && !columns->blocks))
         return number;
@@ -82,6 +84,7 @@ void tsm_stage_empty(struct tsm_stages *all, struct tsm_stage *s, struct tsm_col
                      struct tsm_column *columns)
 {
     uint32_t n = s->form->n;
+    TSM_ASSERT(s->n <= TSM_STAGE_ROWS);
     for (uint32_t i = 0; i < n; i++)
         tsm_column_prefetch(&columns[i]);
     for (uint32_t i = 0; i < n; i++)
