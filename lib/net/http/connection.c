@@ -323,16 +323,6 @@ void tsm_on_connection(void *cls, struct MHD_Connection *c, void **context,
     }
 }
 
-/* Ends the URL in libmicrohttpd's buffer at the question mark. libmicrohttpd would read the
- * parameters next, which request.c does for itself. It takes memory of the connection for each of
- * them; when that does not suffice, the client never gets an answer. */
-static void hide_parameters(char *uri)
-{
-    char *question = uri ? strchr(uri, '?') : NULL;
-    if (question && question[1])
-        question[1] = '\0';
-}
-
 void *tsm_on_uri(void *cls, const char *uri, struct MHD_Connection *c)
 {
     struct tsm_visit *v = visit_of(c);
@@ -340,7 +330,6 @@ void *tsm_on_uri(void *cls, const char *uri, struct MHD_Connection *c)
     tsm_visit_is(v, TSM_VISIT_SENDS);
     v->early = tsm_request_new(cls, c, uri);
     v->early->head_form = tsm_head_prepare(c, (char *)uri);
-    hide_parameters((char *)uri);
     return v->early;
 }
 

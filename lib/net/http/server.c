@@ -9,6 +9,7 @@
 #include "net/http/impl.h"
 #include "net/http/listen.h"
 #include "net/http/watch.h"
+#include "net/http/workarounds/versions.h"
 #include "sys/fs.h"
 #include "sys/machine.h"
 
@@ -19,6 +20,7 @@ enum {
     CONNECTION_STEP = 16 << 10,
     CONNECTIONS = 2500, /* when max_connections is 0 */
     QUEUE = 4096,
+    BUSY_HANDSHAKE_TIMEOUT = 10, /* seconds, if a stalled TLS handshake cannot be suspended */
     PEM_MAX = 1 << 20,
 };
 
@@ -168,16 +170,16 @@ static int start_daemon(struct tsm_loop *loop, void *ctx, struct tsm_err *err)
         if (rc != TSM_OK)
             return rc;
     }
+    unsigned idle = pem && !tsm_mhd_is_tested() ? BUSY_HANDSHAKE_TIMEOUT : TSM_IDLE_TIMEOUT;
     loop->daemon = MHD_start_daemon(
         MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
             (pem ? MHD_USE_TLS : 0),
         0, NULL, NULL, on_request, loop, MHD_OPTION_EXTERNAL_LOGGER, on_mhd_log, NULL,
         MHD_OPTION_URI_LOG_CALLBACK, tsm_on_uri, loop, MHD_OPTION_NOTIFY_CONNECTION, on_connection,
         loop, MHD_OPTION_NOTIFY_COMPLETED, on_completed, loop, MHD_OPTION_CONNECTION_LIMIT,
-        loop->limit, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)TSM_IDLE_TIMEOUT,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)TSM_CONNECTION_MEMORY,
-        MHD_OPTION_CONNECTION_MEMORY_INCREMENT, (size_t)CONNECTION_STEP, MHD_OPTION_ARRAY, tls,
-        MHD_OPTION_END);
+        loop->limit, MHD_OPTION_CONNECTION_TIMEOUT, idle, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+        (size_t)TSM_CONNECTION_MEMORY, MHD_OPTION_CONNECTION_MEMORY_INCREMENT,
+        (size_t)CONNECTION_STEP, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
     if (loop->daemon)
         return TSM_OK;
     if (!pem)
@@ -328,6 +330,7 @@ int tsm_http_start(const struct tsm_http_options *opt, const struct tsm_applicat
         return rc;
     }
     tell_connections(s, opt);
+    tsm_mhd_warn_if_untested(opt->log, opt->log_ctx);
     return TSM_OK;
 }
 

@@ -4,8 +4,8 @@
  * suspended between the steps of its handshake, and watched here.
  *
  * The library's manual allows suspending only in its callbacks, of which a handshake has none. In
- * 0.9.75 and 1.0 the call only moves the connection between lists. That is safe between two calls
- * of MHD_run(), as the daemon has no threads of its own.
+ * the tested versions the call only moves the connection between lists. That is safe between two
+ * calls of MHD_run(), as the daemon has no threads of its own.
  */
 #include "net/http/workarounds/handshake.h"
 
@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/time.h"
+#include "net/http/workarounds/versions.h"
 
 #include "base/banned.h"
 
@@ -70,6 +71,8 @@ static void give_up(struct tsm_handshakes *s, struct tsm_handshake *h)
 
 int tsm_handshakes_init(struct tsm_handshakes *s, int64_t timeout, struct tsm_err *err)
 {
+    if (!tsm_mhd_is_tested())
+        return TSM_OK;
     TAILQ_INIT(&s->all);
     TAILQ_INIT(&s->awake);
     s->timeout = timeout;

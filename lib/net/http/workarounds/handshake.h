@@ -21,7 +21,8 @@ struct tsm_handshake {
 
 TAILQ_HEAD(tsm_handshake_queue, tsm_handshake);
 
-/* The handshakes of one event loop. Without TLS, epoll is -1, the rest 0, and calls do nothing. */
+/* The handshakes of one event loop. Without TLS, or with an untested library, epoll is -1, the
+ * rest 0, and calls do nothing. */
 struct tsm_handshakes {
     int epoll; /* readable when tsm_handshakes_wake() has work */
     int64_t timeout;

@@ -17,6 +17,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "net/http/workarounds/versions.h"
 #include "base/banned.h"
 
 enum {
@@ -130,6 +131,9 @@ void tsm_hangups_run(struct tsm_hangups *all)
 
 bool tsm_hangups_init(struct tsm_hangups *all, unsigned connections)
 {
+    *all = (struct tsm_hangups){.epoll = -1};
+    if (!tsm_mhd_is_tested())
+        return true; /* without an epoll set, no connection is watched */
     all->spare = connections / STAND_IN_SHARE + 1;
     all->rounds = connections / EVENTS + 4;
     all->epoll = epoll_create1(EPOLL_CLOEXEC);

@@ -17,6 +17,7 @@
 
 #include "base/num.h"
 #include "net/http/impl.h"
+#include "net/http/workarounds/versions.h"
 
 #include "base/banned.h"
 
@@ -25,11 +26,6 @@ enum { SEGMENT = 1024 }; /* a head of this size, sent at once, also arrives at o
 static bool has_old_parser(void)
 {
     return MHD_get_version()[0] == '0';
-}
-
-bool tsm_head_layout_is_known(void)
-{
-    return has_old_parser() || tsm_str_starts(tsm_str_of(MHD_get_version()), TSM_STR("1.0."));
 }
 
 static bool is_blank(char c)
@@ -78,10 +74,8 @@ static enum tsm_head_form prepare_lines(char *line, size_t line_end, bool old)
     return doubtful ? TSM_HEAD_DOUBTFUL : TSM_HEAD_PARTIAL;
 }
 
-enum tsm_head_form tsm_head_prepare(struct MHD_Connection *c, char *uri)
+static enum tsm_head_form prepare_headers(struct MHD_Connection *c, char *uri)
 {
-    if (!tsm_head_layout_is_known())
-        return TSM_HEAD_PARTIAL;
     /* The unused memory of a connection is zero. The record of this value lies behind the bytes
      * received and has null pointers, so a zero follows them even if they fill their buffer. */
     if (!uri || MHD_set_connection_value(c, MHD_GET_ARGUMENT_KIND, "", NULL) != MHD_YES)
@@ -94,6 +88,25 @@ enum tsm_head_form tsm_head_prepare(struct MHD_Connection *c, char *uri)
     return prepare_lines(end + line_end, line_end, old);
 }
 
+/* Ends the URL in libmicrohttpd's buffer at the question mark. libmicrohttpd would read the
+ * parameters next, which request.c does for itself. It takes memory of the connection for each of
+ * them; when that does not suffice, the client never gets an answer. */
+static void hide_parameters(char *uri)
+{
+    char *question = uri ? strchr(uri, '?') : NULL;
+    if (question && question[1])
+        question[1] = '\0';
+}
+
+enum tsm_head_form tsm_head_prepare(struct MHD_Connection *c, char *uri)
+{
+    if (!tsm_mhd_is_tested())
+        return TSM_HEAD_DOUBTFUL;
+    enum tsm_head_form form = prepare_headers(c, uri);
+    hide_parameters(uri);
+    return form;
+}
+
 /* ---- after the parser ------------------------------------------------------------------------ */
 
 struct head {
@@ -102,6 +115,7 @@ struct head {
     size_t line_end;   /* bytes that end the request line: 1 or 2; 0: not known yet */
     struct tsm_str length;
     unsigned lengths, codings, hosts;
+    bool in_place;   /* the library is known to parse in place, so addresses show the layout */
     bool old, mixed; /* mixed: some lines end with CR LF, others with LF */
 };
 
@@ -126,7 +140,7 @@ static bool is_plain(struct tsm_str name, struct tsm_str value)
 static bool is_in_line(const struct head *h, struct tsm_str name, struct tsm_str value)
 {
     const char *blank = name.p + name.n + 1;
-    if (!h->old)
+    if (!h->in_place || !h->old)
         return true;
     if ((name.p != h->at + 1 && name.p != h->at + 2) || value.p < blank)
         return false;
@@ -170,7 +184,8 @@ static enum MHD_Result check_header(void *ctx, enum MHD_ValueKind kind, const ch
         h->fault = "invalid header";
         return MHD_NO;
     }
-    note_line_end(h, name.p);
+    if (h->in_place)
+        note_line_end(h, name.p);
     h->at = value.p + value.n;
     if (is_name(name, "Content-Length")) {
         if (h->lengths++ && !tsm_str_eq(h->length, value))
@@ -187,13 +202,14 @@ static enum MHD_Result check_header(void *ctx, enum MHD_ValueKind kind, const ch
 
 const char *tsm_head_fault(struct tsm_request *r, const char *method, const char *version)
 {
-    struct head h = {.at = version + strlen(version), .old = has_old_parser()};
+    struct head h = {
+        .at = version + strlen(version), .in_place = tsm_mhd_is_tested(), .old = has_old_parser()};
     bool http_1_0 = strcmp(version, "HTTP/1.0") == 0;
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(
         r->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
     size_t size = info ? info->header_size : 0;
     (void)MHD_get_connection_values_n(r->connection, MHD_HEADER_KIND, check_header, &h);
-    if (!h.fault)
+    if (!h.fault && h.in_place)
         note_head_end(&h, method + size);
     if (h.fault)
         return h.fault;

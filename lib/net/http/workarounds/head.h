@@ -16,12 +16,9 @@ enum tsm_head_form {
     TSM_HEAD_DOUBTFUL, /* a proxy might split the head into different lines */
 };
 
-/* Whether this version of libmicrohttpd is known to keep a connection's buffer as head.c and idle.c
- * expect. With any other version, they leave the rest of the buffer alone. */
-bool tsm_head_layout_is_known(void);
-
 /* Examines the lines that have arrived with the request line, and rewrites in place those that
- * libmicrohttpd would misread. uri is the argument of its callback for the request line. */
+ * libmicrohttpd would misread. uri is the argument of its callback for the request line. With
+ * an untested library, it touches nothing and returns TSM_HEAD_DOUBTFUL. */
 enum tsm_head_form tsm_head_prepare(struct MHD_Connection *c, char *uri);
 
 /* Returns an error message for the client, or NULL if the head is valid. Sets r->last, which closes

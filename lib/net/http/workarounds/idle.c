@@ -4,7 +4,7 @@
  * back as zeros.
  *
  * The library tells neither where the buffer is nor when it is freed. Both are derived from what
- * holds in 0.9.75 and 1.0:
+ * holds in the tested versions:
  * - The buffer is one private block of TSM_CONNECTION_MEMORY bytes. It never moves, and is filled
  *   from its start.
  * - It is freed when the library closes the connection, which may be reported later. But at that
@@ -20,8 +20,8 @@
 
 #include "base/map.h"
 #include "base/time.h"
-#include "net/http/workarounds/head.h"
 #include "net/http/impl.h"
+#include "net/http/workarounds/versions.h"
 
 #include "base/banned.h"
 
@@ -98,7 +98,7 @@ static void drop_zero_pages(const struct tsm_idle *i)
 
 void tsm_idle_note(struct tsm_idle *i, const char *method, size_t taken)
 {
-    if (!i->start && tsm_head_layout_is_known())
+    if (!i->start && tsm_mhd_is_tested())
         i->start = method;
     i->parsed += taken;
 }
