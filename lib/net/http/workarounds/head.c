@@ -135,13 +135,20 @@ static bool is_plain(struct tsm_str name, struct tsm_str value)
     return name.n > 0;
 }
 
+static bool extends(struct tsm_str name, const char *prefix)
+{
+    return name.n > strlen(prefix) && strncasecmp(name.p, prefix, strlen(prefix)) == 0;
+}
+
 /* Whether the header stands right behind the line before: line end, name, colon, blanks, value.
  * The new parser sees to that by itself. */
 static bool is_in_line(const struct head *h, struct tsm_str name, struct tsm_str value)
 {
     const char *blank = name.p + name.n + 1;
-    if (!h->in_place || !h->old)
+    if (!h->old)
         return true;
+    if (!h->in_place) /* a folded line that was joined to these names would hide the body */
+        return !extends(name, "Content-Length") && !extends(name, "Transfer-Encoding");
     if ((name.p != h->at + 1 && name.p != h->at + 2) || value.p < blank)
         return false;
     while (blank < value.p && is_blank(*blank))
