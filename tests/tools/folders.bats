@@ -59,6 +59,59 @@ put_back() {
     [ "$(values y)" = 2 ]
 }
 
+@test "a tool gives no new shard the id of an unknown folder, log or journal" {
+    ingest x 1
+    cp node0/meta/meta.db older
+    ingest x 1000000000000000 8
+    ingest x 2000000000000000 9
+    cp older node0/meta/meta.db
+    rm -r node0/meta/inventory/x/autogen/2 node0/data/x/autogen/3
+    mkdir -p node0/wal/x/autogen/4 node0/data/x/autogen/5
+    echo unknown >node0/wal/x/autogen/4/_00001.wal
+    run -0 ingest x 3000000000000000 2
+    [[ $output == *'x/autogen/2: unknown to meta.db'* ]]
+    [ "$(values x)" = 1,2 ]
+    tsm-inspect export node0/data/x/autogen/2 | grep value=8i
+    tsm-inspect export node0/data/x/autogen/5 | grep value=2i
+    grep unknown node0/wal/x/autogen/4/_00001.wal
+}
+
+@test "a daemon moves unknown files out of a new shard's way, but not its own in a replay" {
+    ingest x 1
+    cp node0/meta/meta.db older
+    ingest x 1000000000000000 8
+    cp older node0/meta/meta.db
+    serve
+    ingest x 2000000000000000 2
+    [ "$(values x)" = 1,2 ]
+    grep 'data/x/autogen/2: unknown to meta.db, moved' log0
+    crash 0
+    # The kill came after a flush had written this file, and before the snapshot.
+    echo 'm value=2i 2000000000000000' | tsm-ingest -q -d flushed -b x
+    mkdir -p node0/data/x/autogen/2
+    cp flushed/data/x/autogen/1/*.tsm node0/data/x/autogen/2
+    serve
+    [ "$(values x)" = 1,2 ]
+    stop 0
+    tsm-inspect verify -q node0
+    tsm-inspect export node0/raft/found/data/2.unknown-* >found
+    [ "$(grep value found)" = 'm value=8i 1000000000000000' ]
+}
+
+@test "a member with an unknown folder gives a new shard the same id as the others" {
+    echo 'm value=8i 8' | tsm-ingest -q -d other -b x
+    start_group
+    ask_all 0 'CREATE DATABASE x'
+    mkdir -p node0/data
+    cp -a other/data/x node0/data
+    ingest x 1
+    [ "$(values x)" = 1 ]
+    for i in 0 1 2; do
+        [[ $(ask_all "$i" 'SHOW SHARDS') == *'[[1,"x","autogen"'* ]]
+    done
+    tsm-inspect export node0/raft/found/data/1.unknown-* | grep value=8i
+}
+
 @test "folders that are replaced after a kill are refused, and both ways on work" {
     serve
     ingest x 1

@@ -135,10 +135,12 @@ struct tsm_engine {
     bool read;            /* others read from this engine (tsm_engine_read_shard()) */
     bool daemon;          /* and its caller keeps the log, so it cannot refuse what it is given */
     atomic_bool starting; /* tsm_engine_set_starting() */
+    atomic_bool started;  /* True once a daemon has replayed its log; never in a repair. */
     bool old_types;       /* tsm_engine_keep_old_types() */
     bool overlap;         /* tsm_engine_allow_overlap() */
     bool overrides;       /* the limits of the policies, by these: */
     struct tsm_write_limits limits;
+    uint64_t max_shard_id_seen; /* the highest in earlier catalogs, which a replay rolls back */
     void (*warn)(void *ctx, const char *message);
     void *warn_ctx;
     struct tsm_engine_guard guard;
@@ -262,6 +264,9 @@ int tsm_engine_open_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
 /* tsm_evict_settle() for the shards of a policy, at the start of an engine with readers. A shard
  * that fails is reported, and is neither read nor written until it is settled. */
 void tsm_engine_settle(struct tsm_engine *e, struct tsm_str db, const struct tsm_rp *rp);
+/* Makes sure that the next shard id has no files in policy p. Call it before adding a shard. */
+int tsm_engine_prepare_new_shard(struct tsm_engine *e, const struct tsm_engine_policy *p,
+                                 struct tsm_err *err);
 /* Finds the shard for time t. Opens it when needed, and writes what influxd left in its log to
  * files. It becomes the current shard of the policy. */
 int tsm_engine_find_shard(struct tsm_engine *e, struct tsm_engine_policy *p, int64_t t,

@@ -260,6 +260,8 @@ static void take_meta(struct tsm_engine *e, struct tsm_meta *changed, bool saved
 {
     pthread_mutex_lock(&e->meta_mutex);
     struct tsm_meta old = e->meta;
+    if (e->max_shard_id_seen < old.max_shard_id)
+        e->max_shard_id_seen = old.max_shard_id;
     e->meta = *changed;
     e->meta_changed = !saved;
     e->meta_version += !same || e->meta.index != old.index;

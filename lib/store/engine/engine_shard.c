@@ -307,12 +307,10 @@ int tsm_engine_stop_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
     return rc;
 }
 
-/* The shard group of time t. It and its shard are created when they are missing. */
-static const struct tsm_shard_group *find_group(struct tsm_engine *e, struct tsm_rp *rp, int64_t t)
+/* Adds a shard to g, or to a new group for time t if g is NULL. Returns the group. */
+static struct tsm_shard_group *create_shard(struct tsm_engine *e, struct tsm_rp *rp,
+                                            struct tsm_shard_group *g, int64_t t)
 {
-    struct tsm_shard_group *g = tsm_rp_group_at(rp, t);
-    if (g && g->nshards)
-        return g;
     bool created;
     pthread_mutex_lock(&e->meta_mutex);
     if (g)
@@ -334,7 +332,13 @@ int tsm_engine_find_shard(struct tsm_engine *e, struct tsm_engine_policy *p, int
     if (!rp)
         return tsm_err_set(err, TSM_EQUERY, "retention policy not found: %.*s", (int)p->rp.n,
                            p->rp.p);
-    const struct tsm_shard_group *g = find_group(e, rp, t);
+    struct tsm_shard_group *g = tsm_rp_group_at(rp, t);
+    if (!g || !g->nshards) {
+        int prepared = tsm_engine_prepare_new_shard(e, p, err);
+        if (prepared != TSM_OK)
+            return prepared;
+        g = create_shard(e, rp, g, t);
+    }
     struct tsm_engine_shard *s = tsm_engine_known_shard(e, g->shards[0]);
     int rc = s ? TSM_OK : tsm_engine_open_shard(e, p, g, &s, err);
     if (rc == TSM_OK && !s->log_taken && !e->dry_run) {

@@ -46,6 +46,9 @@ static int enter_shard(struct import *im, int64_t t, struct tsm_err *err)
         return TSM_OK;
     struct tsm_rp *rp = tsm_meta_rp(tsm_meta_database(&e->meta, p->db), p->rp);
     if (!tsm_rp_group_at(rp, t)) {
+        int rc = tsm_engine_prepare_new_shard(e, p, err);
+        if (rc != TSM_OK)
+            return rc;
         pthread_mutex_lock(&e->meta_mutex);
         tsm_meta_add_group_within(&e->meta, rp, t, im->record.tmin, end);
         e->meta_changed = true;

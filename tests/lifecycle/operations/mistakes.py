@@ -81,6 +81,22 @@ def copy_directory(w, rng):
     return True
 
 
+@operation(sites=("directory",))
+def older_catalog(w, _rng):
+    """A meta.db that lacks the newest shard is put back, and writing goes on."""
+    catalog = w.site.dir / "meta" / "meta.db"
+    w.site.write("rewound", "autogen", "m v=1 1\n")
+    older = catalog.read_bytes()
+    w.site.write("rewound", "autogen", f"m v=2 {10**15}\n")
+    catalog.write_bytes(older)
+    w.site.write("rewound", "autogen", f"m v=4 {2 * 10**15}\n")
+    options = "-d", w.site.dir, "-b", "rewound", "-f", "csv"
+    answer = w.machine.run("tsm-query", *options, "SELECT sum(v) FROM m").out
+    expect(answer.strip().endswith(",5"), "a new shard takes an unknown folder", answer)
+    w.site.query("DROP DATABASE rewound")
+    return True
+
+
 @operation(TAILS, pools=("bucket",))
 def change_keys(w, _rng):
     w.change_key()

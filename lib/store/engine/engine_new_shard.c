@@ -1,0 +1,81 @@
+/*
+ * store/engine/engine_new_shard.c: keeps a new shard from taking over files that the catalog does
+ * not know, as after a restore of an older meta.db.
+ *
+ * A tool skips the ids of such files. A daemon moves the files away instead, because all members
+ * and every replay of the raft log must assign the same ids, whatever their disks hold.
+ */
+#include "store/engine/engine_impl.h"
+
+#include <inttypes.h>
+
+#include "base/time.h"
+#include "format/influx_wal.h"
+#include "format/wal.h"
+#include "store/inventory/inventory.h"
+#include "base/banned.h"
+
+enum { JOURNAL, DATA, WAL, PARTS };
+static const char *const tops[PARTS] = {TSM_INVENTORY_FOLDER, "data", "wal"};
+
+static int is_shard_file(void *unused, const char *name)
+{
+    (void)unused;
+    return tsm_inventory_is_name(name) || tsm_wal_name_parse(tsm_str_of(name), NULL) ||
+           tsm_influx_wal_name(tsm_str_of(name), &(uint32_t){0});
+}
+
+/* Fills in the paths of the next shard, and returns true if they hold files. An empty folder may be
+ * a link or mount point made for the shard. An unreadable one fails when the shard is opened. */
+static bool is_occupied(const struct tsm_engine *e, const struct tsm_engine_policy *p,
+                        struct tsm_arena *a, const char *paths[PARTS])
+{
+    struct tsm_fs_stat st;
+    for (int i = 0; i < PARTS; i++)
+        paths[i] = tsm_arena_printf(a, "%s/%s/%.*s/%.*s/%" PRIu64, e->dir, tops[i], (int)p->db.n,
+                                    p->db.p, (int)p->rp.n, p->rp.p, e->meta.max_shard_id + 1);
+    return (e->fs->stat(e->fs->ctx, paths[JOURNAL], &st) == 0 && !st.is_dir) ||
+           e->fs->list(e->fs->ctx, paths[DATA], is_shard_file, NULL) > 0 ||
+           e->fs->list(e->fs->ctx, paths[WAL], is_shard_file, NULL) > 0;
+}
+
+/* Moves a journal or folder into raft/found, or renames it in place if it is on another disk. */
+static int set_aside(struct tsm_engine *e, const char *path, const char *top, struct tsm_arena *a,
+                     struct tsm_err *err)
+{
+    const struct tsm_fs *fs = e->fs;
+    const char *found = tsm_arena_printf(a, "%s/raft/found/%s", e->dir, top);
+    const char *in_place = tsm_arena_printf(a, "%s.unknown-%" PRId64, path, tsm_now());
+    const char *to = tsm_arena_printf(a, "%s%s", found, strrchr(in_place, '/'));
+    if (tsm_fs_make_dirs(fs, found, NULL) != TSM_OK || fs->rename(fs->ctx, path, to) < 0) {
+        to = in_place;
+        int code = fs->rename(fs->ctx, path, to);
+        if (code < 0)
+            return tsm_err_sys(err, -code, "rename %s", path);
+    }
+    tsm_engine_warn(e, tsm_arena_printf(a, "%s: unknown to meta.db, moved to %s", path, to));
+    int rc = tsm_fs_sync_parent(fs, to, err);
+    return rc == TSM_OK ? tsm_fs_sync_parent(fs, path, err) : rc;
+}
+
+int tsm_engine_prepare_new_shard(struct tsm_engine *e, const struct tsm_engine_policy *p,
+                                 struct tsm_err *err)
+{
+    struct tsm_arena a = {0};
+    const char *paths[PARTS];
+    int rc = TSM_OK;
+    while (!e->daemon && is_occupied(e, p, &a, paths)) {
+        tsm_engine_warn(e, tsm_arena_printf(&a, "%s: unknown to meta.db, not served", paths[DATA]));
+        pthread_mutex_lock(&e->meta_mutex);
+        e->meta.max_shard_id++;
+        pthread_mutex_unlock(&e->meta_mutex);
+    }
+    /* A replay creates shards a second time, and then meets their own files. */
+    bool replays = !atomic_load(&e->started) || e->meta.max_shard_id < e->max_shard_id_seen;
+    if (e->daemon && !replays && is_occupied(e, p, &a, paths))
+        for (int i = 0; i < PARTS && rc == TSM_OK; i++)
+            rc = tsm_fs_exists(e->fs, paths[i]) ? set_aside(e, paths[i], tops[i], &a, err) : TSM_OK;
+    tsm_arena_release(&a);
+    /* Other codes could make this member alone reject the entry. After TSM_EIO it is retried. */
+    return rc == TSM_OK ? rc : tsm_err_wrap(err, TSM_EIO, "unknown files block a new shard");
+}
