@@ -19,4 +19,10 @@ void tsm_changed_begin(struct tsm_changed *c, const struct tsm_fs *fs, const cha
 bool tsm_changed_look(struct tsm_changed *c, const struct tsm_fs *fs, const char *const *paths,
                       size_t n);
 
+/* Returns a hash of the ctime, size and inode of a file or folder, or a constant if it is missing.
+ * Returns 0 on failure, and if the ctime is so recent that the next change could get it again. */
+uint64_t tsm_ctime_hash(const char *path);
+/* Returns true if path is missing, or on a local file system where each change sets the ctime. */
+bool tsm_ctime_is_reliable(const struct tsm_fs *fs, const char *path);
+
 #endif

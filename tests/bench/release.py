@@ -1,7 +1,7 @@
-"""tests/bench/release.py: loading and starting beside another release, in turns.
+"""tests/bench/release.py: loading, starting and small queries beside another release, in turns.
 
 Called by run.sh. Environment: BUILD; BESIDE, a folder with the programs of that release, built with
-the same optimization; DEVICES, ROWS (per device), REPEAT.
+the same optimization; DEVICES, ROWS (per device), REPEAT. ONLY=queries runs just the small queries.
 """
 
 import contextlib
@@ -19,6 +19,7 @@ from results import BENCH, BUILD, DEVICES, ROWS, WORK, Results, fresh, seconds
 from testbed import free_port
 
 REPEAT = int(os.environ.get("REPEAT", "5"))
+ONLY_QUERIES = os.environ.get("ONLY") == "queries"
 SHARDS = 1000
 POINTS, WEEKS = os.path.join(WORK, "time.lp"), os.path.join(WORK, "weeks.lp")
 
@@ -71,7 +72,30 @@ def start(programs, directory):
     return ready, counted
 
 
+def small_queries(programs):
+    """Returns the median seconds of a query that reads one point from the file of each shard."""
+    directory, figures = fresh("queries"), {}
+    path = os.path.join(WORK, "year.lp")
+    with open(WEEKS) as weeks, open(path, "w") as out:
+        out.writelines(weeks.readlines()[:50])
+    ingest(programs, directory, path)
+    with daemon(programs, directory) as url:
+        time.sleep(2)  # Shards that have just changed are checked in full.
+        for shards in 1, 10, 50:
+            times = []
+            for _ in range(300):
+                began = time.monotonic()
+                answer = ask(url, f"SELECT count(v) FROM m WHERE time <= {shards - 1}w")
+                times.append(time.monotonic() - began)
+                if answer["series"][0]["values"][0][1] != shards:
+                    raise Failed(f"a wrong answer to a small query: {answer}")
+            figures[f"a small query on {shards} of 50 shards"] = statistics.median(times)
+    return figures
+
+
 def measure(programs):
+    if ONLY_QUERIES:
+        return small_queries(programs)
     shards = fresh("shards")
     figures = {
         "tsm-ingest": ingest(programs, fresh("file"), POINTS),
@@ -81,14 +105,15 @@ def measure(programs):
     ready, counted = zip(*(start(programs, shards) for _ in range(7)), strict=True)
     figures["start with 1,000 shards"] = statistics.median(ready)
     figures["… and a count over all of them"] = statistics.median(counted)
-    return figures
+    return figures | small_queries(programs)
 
 
 def main():
     began, results = time.monotonic(), Results()
     os.makedirs(WORK, exist_ok=True)
     size = ["--devices", str(DEVICES), "--rows", str(ROWS)]
-    run([BENCH + "/generate", *size, "--order", "time"], out_path=POINTS)
+    if not ONLY_QUERIES:
+        run([BENCH + "/generate", *size, "--order", "time"], out_path=POINTS)
     with open(WEEKS, "w") as out:
         out.writelines(f"m v={i} {i * 7 * 86400 * 10**9}\n" for i in range(SHARDS))
     try:
@@ -98,7 +123,7 @@ def main():
     results.table("Beside another release", ["", "this one", "the other"])
     for name in rounds[0][0]:
         new, old = (statistics.median(pair[i][name] for pair in rounds) for i in (0, 1))
-        results.row(name, [seconds(new), seconds(old)])
+        results.row(name, [seconds(s) if s >= 0.01 else f"{s * 1000:.2f} ms" for s in (new, old)])
         results.goal(name + ": at most a tenth more", f"{new / old - 1:+.0%}", new <= 1.1 * old)
     return results.finish("release", [], time.monotonic() - began)
 

@@ -19,7 +19,7 @@
 #   placement  CPU time for new measurements in a cluster, up to 200,000; only printed
 #   dialects   CSV files that load without options, beside DuckDB; needs `make releases`
 #   extensions months, joins, fill(carry) and date_part() beside plain InfluxQL; only printed
-#   release    loading and starting beside the programs in BESIDE=FOLDER
+#   release    loading, starting and small queries beside the programs in BESIDE=FOLDER
 #   files      100,000 files in queries, tools and a daemon; only printed
 #   edit       each command of tsm-edit beside an export piped into tsm-ingest
 #   silence    a member goes silent: time until status shows it, pauses of clients; only printed

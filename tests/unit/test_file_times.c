@@ -1,16 +1,21 @@
 /* tests/unit/test_file_times.c: changes show on a disk whose times and inode numbers tell
  * nothing. */
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <cmocka.h>
 
+#include "base/time.h"
+#include "base/wait.h"
 #include "faulty_fs.h"
 #include "quirk_fs.h"
 #include "shard_maker.h"
 #include "store/disk/influx2.h"
+#include "store/inventory/stamp.h"
 #include "store/read/open_files.h"
 #include "sys/changed.h"
 #include "temp_dir.h"
@@ -112,6 +117,46 @@ static void a_check_costs_no_call_for_each_file(void **state)
     assert_int_equal(calls_of_a_check(), one);
 }
 
+static int listings;
+
+static int count_listing(void *ctx, const char *path, int (*each)(void *, const char *), void *arg)
+{
+    listings++;
+    return tsm_fs_posix.list(ctx, path, each, arg);
+}
+
+static void reliable_ctimes_save_the_listing_and_hide_no_change(void **state)
+{
+    (void)state;
+    struct tsm_fs real = tsm_fs_posix;
+    real.list = count_listing;
+    assert_false(tsm_ctime_is_reliable(fs, temp_dir));
+    assert_false(tsm_ctime_is_reliable(&real, "/proc"));
+    for (int in_journal = 0; in_journal < 2; in_journal++) {
+        const char *changed = in_journal ? "meta/inventory/db/rp/1" : SHARD;
+        struct stat before;
+        _Atomic uint64_t memo = 0;
+        uint64_t stamp = tsm_shard_stamp(&real, in_temp(SHARD));
+        OK(stat(in_temp(changed), &before));
+        tsm_sleep(120 * TSM_MSEC, NULL);
+        listings = 0;
+        for (int i = 0; i < 3; i++)
+            assert_true(tsm_shard_has_stamp(&real, in_temp(SHARD), stamp, &memo));
+        bool reliable = tsm_ctime_is_reliable(&real, temp_dir) && before.st_ctim.tv_nsec;
+        assert_int_equal(listings, reliable ? 1 : 3);
+
+        /* The size, inode and modification time stay the same, as after rsync -a --inplace. */
+        int fd = real.open(NULL, in_temp(in_journal ? changed : SECOND), O_WRONLY | O_CREAT, 0600);
+        assert_int_equal(real.write(NULL, fd, "x", 1), 1);
+        OK(real.close(NULL, fd));
+        const struct timespec times[] = {before.st_atim, before.st_mtim};
+        OK(utimensat(AT_FDCWD, in_temp(changed), times, 0));
+        assert_false(tsm_shard_has_stamp(&real, in_temp(SHARD), stamp, &memo));
+        tsm_sleep(120 * TSM_MSEC, NULL);
+        assert_false(tsm_shard_has_stamp(&real, in_temp(SHARD), stamp, &memo));
+    }
+}
+
 static void only_a_changed_trace_excuses_a_missing_file(void **state)
 {
     static const char *const traces[] = {SHARD "/fields.idx", SHARD "/delete.lock",
@@ -188,6 +233,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(readers_see_edits_and_the_work_of_other_programs),
         TEST(a_check_costs_no_call_for_each_file),
+        TEST(reliable_ctimes_save_the_listing_and_hide_no_change),
         TEST(only_a_changed_trace_excuses_a_missing_file),
         TEST(a_visitor_may_use_a_name_and_size_again),
         TEST(a_visit_excuses_no_damaged_block),

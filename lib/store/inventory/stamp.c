@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "store/inventory/inventory_impl.h"
+#include "sys/changed.h"
 #include "base/banned.h"
 
 enum { PAGE = 4096, FOOTER = 8 };
@@ -31,6 +32,27 @@ uint64_t tsm_shard_stamp(const struct tsm_fs *fs, const char *folder)
     tsm_buf_release(&journal);
     tsm_inventory_release(&v);
     return stamp;
+}
+
+bool tsm_shard_has_stamp(const struct tsm_fs *fs, const char *folder, uint64_t stamp,
+                         _Atomic uint64_t *memo)
+{
+    enum { UNRELIABLE = 2 }; /* The hashes in *memo are odd. */
+    struct tsm_inventory v;
+    tsm_inventory_locate(fs, folder, &v);
+    uint64_t journal = v.path && *memo != UNRELIABLE ? tsm_ctime_hash(v.path) : 0;
+    uint64_t listing = journal ? tsm_ctime_hash(folder) : 0;
+    uint64_t ctimes = (stamp + journal + listing) << 1 | 1;
+    bool same = listing && *memo == ctimes;
+    if (!same) {
+        same = stamp == tsm_shard_stamp(fs, folder);
+        if (same && listing)
+            *memo = tsm_ctime_is_reliable(fs, folder) && tsm_ctime_is_reliable(fs, v.path)
+                        ? ctimes
+                        : UNRELIABLE;
+    }
+    tsm_inventory_release(&v);
+    return same;
 }
 
 /* Opening a data file reads just these pages, so no other bad sector is touched. */

@@ -12,6 +12,10 @@
 /* Returns a hash of the inventory's journal and the folder's listing, or 0 on failure. Reads no
  * file of the shard. While an edit is pending, its files may change under the same stamp. */
 uint64_t tsm_shard_stamp(const struct tsm_fs *fs, const char *folder);
+/* Returns true if the shard still has this stamp. *memo, which starts as 0, records the ctimes at
+ * the last match. Where ctimes are reliable, nothing is read again until one of them changes. */
+bool tsm_shard_has_stamp(const struct tsm_fs *fs, const char *folder, uint64_t stamp,
+                         _Atomic uint64_t *memo);
 
 /* Both members are 0 for a file that does not exist. */
 struct tsm_file_stamp {

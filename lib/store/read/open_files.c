@@ -285,15 +285,14 @@ static bool are_untouched(const struct tsm_fs *fs, const struct tsm_open_files *
     return true;
 }
 
-bool tsm_open_files_current(const struct tsm_fs *fs, const char *dir,
-                            const struct tsm_open_files *o)
+bool tsm_open_files_current(const struct tsm_fs *fs, const char *dir, struct tsm_open_files *o)
 {
     struct tsm_fs_stat st;
     if (o->inventory.lack) /* a repair may change the inventory alone */
         return false;
     if (o->missing)
         return fs->stat(fs->ctx, dir, &st) == -ENOENT;
-    return o->stamp && o->stamp == tsm_shard_stamp(fs, dir) && are_intact(o) &&
+    return o->stamp && tsm_shard_has_stamp(fs, dir, o->stamp, &o->stamp_memo) && are_intact(o) &&
            are_untouched(fs, o);
 }
 

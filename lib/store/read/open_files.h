@@ -40,7 +40,9 @@ struct tsm_open_files {
 
     /* for the owner alone: */
     uint64_t stamp; /* of the shard, before it was listed */
-    bool partial;   /* of tsm_open_files_unchanged() */
+    /* tsm_shard_has_stamp() keeps its state here. */
+    _Atomic uint64_t stamp_memo;
+    bool partial; /* of tsm_open_files_unchanged() */
 };
 
 /* Opens the files that are in folder dir now. When they are the same as in `old`, *now is `old`
@@ -56,8 +58,7 @@ struct tsm_open_files *tsm_open_files_share(struct tsm_open_files *o);
 /* for each user; the last one frees it; NULL is allowed */
 void tsm_open_files_close(struct tsm_open_files *o);
 /* True when the folder has certainly not changed since it was listed. */
-bool tsm_open_files_current(const struct tsm_fs *fs, const char *dir,
-                            const struct tsm_open_files *o);
+bool tsm_open_files_current(const struct tsm_fs *fs, const char *dir, struct tsm_open_files *o);
 
 /* Those of the files that are still as they were, or NULL if none is. The result only serves as
  * `old` above. */
