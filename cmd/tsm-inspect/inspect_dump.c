@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "store/inventory/listing.h"
 #include "tsm-inspect/inspect_dump.h"
 #include "tsm-inspect/rowset.h"
 #include "codec/block.h"
@@ -367,21 +368,13 @@ static int dump_source(struct tsm_dump *d, const struct tsm_shard_source *s, str
         c = dump_file(d, s->files[i], err);
     if (s->nfiles)
         return c;
-    struct tsm_names l;
-    c = tsm_tail_list(d->in->fs, s->path, &l, err);
+    struct tsm_shard_listing l;
+    c = tsm_inventory_list(d->in->fs, s->path, TSM_LIST_UNCHECKED, &l, err);
     if (c == TSM_ENOTFOUND) /* all of it is in the log */
-        return TSM_OK;
-    if (c != TSM_OK)
-        return c;
-    for (size_t i = 0; i < l.n && c == TSM_OK; i++) {
-        struct tsm_file_name name;
-        if (!tsm_file_name_parse(tsm_str_of(l.names[i]), ".tsm", &name))
-            continue;
-        char *path = tsm_path_join(s->path, l.names[i]);
-        c = dump_file(d, path, err);
-        tsm_free(path);
-    }
-    tsm_names_release(&l);
+        c = TSM_OK;
+    for (size_t i = 0; i < l.n && c == TSM_OK; i++)
+        c = dump_file(d, l.files[i].path, err);
+    tsm_shard_listing_release(&l);
     return c;
 }
 

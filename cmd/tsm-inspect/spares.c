@@ -12,7 +12,7 @@
 #include "base/bytes.h"
 #include "base/num.h"
 #include "format/tail.h"
-#include "store/inventory/inventory.h"
+#include "store/inventory/listing.h"
 #include "store/read/sources.h"
 #include "base/banned.h"
 
@@ -89,15 +89,15 @@ static void add_file(struct tsm_manifest *m, const char *folder, const struct ts
 static int add_folder(struct tsm_manifest *m, const char *dir, struct tsm_backup_file f,
                       struct tsm_err *err)
 {
-    struct tsm_names names = {0};
+    struct tsm_shard_listing l = {0};
     char *folder = tsm_stored_folder(dir, tsm_nested_is(m->fs, dir), &f);
-    int rc = tsm_fs_list(m->fs, folder, &names, err);
-    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
-        f.name = names.names[i];
+    int rc = tsm_inventory_list(m->fs, folder, TSM_LIST_UNCHECKED, &l, err);
+    for (size_t i = 0; i < l.entries.n && rc == TSM_OK; i++) {
+        f.name = l.entries.names[i];
         if (tsm_inventory_is_name(f.name))
             add_file(m, folder, &f);
     }
-    tsm_names_release(&names);
+    tsm_shard_listing_release(&l);
     tsm_free(folder);
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }

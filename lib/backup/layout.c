@@ -7,7 +7,7 @@
 #include "meta/meta_new.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/inventory/inventory.h"
+#include "store/inventory/listing.h"
 #include "store/inventory/lineage.h"
 #include "sys/naming.h"
 #include "base/banned.h"
@@ -209,17 +209,19 @@ int tsm_layout_list(const struct tsm_fs *fs, const char *dir, const struct tsm_m
 static int adopt_shard(const struct tsm_fs *fs, const char *folder, struct tsm_err *err)
 {
     struct listing l = {0};
-    struct tsm_names names = {0};
-    int rc = tsm_fs_exists(fs, folder) ? tsm_fs_list(fs, folder, &names, err) : TSM_OK;
-    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
-        const struct tsm_backup_file f = {.name = names.names[i]};
+    struct tsm_shard_listing found = {0};
+    int rc = tsm_fs_exists(fs, folder)
+                 ? tsm_inventory_list(fs, folder, TSM_LIST_UNCHECKED, &found, err)
+                 : TSM_OK;
+    for (size_t i = 0; i < found.entries.n && rc == TSM_OK; i++) {
+        const struct tsm_backup_file f = {.name = found.entries.names[i]};
         if (tsm_inventory_is_name(f.name))
             rc = tsm_inventory_measure(fs, tsm_arena_printf(&l.arena, "%s/%s", folder, f.name),
                                        list_file(&l, &f), err);
     }
     if (rc == TSM_OK && l.n)
         rc = tsm_inventory_replace(fs, folder, "restore", l.files, l.n, err);
-    tsm_names_release(&names);
+    tsm_shard_listing_release(&found);
     tsm_free(l.files);
     tsm_arena_release(&l.arena);
     return rc;

@@ -16,7 +16,7 @@
 #include "raft/state.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/inventory/inventory.h"
+#include "store/inventory/listing.h"
 #include "store/inventory/lineage.h"
 #include "store/disk/shard_lock.h"
 #include "store/inspect/survey.h"
@@ -94,14 +94,14 @@ bool tsm_pin_link(const struct tsm_fs *fs, const struct tsm_backup_file *f, cons
 static int list_folder(const struct tsm_fs *fs, const char *folder, bool logs, struct tsm_buf *out,
                        struct tsm_err *err)
 {
-    struct tsm_names names = {0};
-    int rc = tsm_fs_list(fs, folder, &names, err);
-    for (size_t i = 0; i < names.n; i++) {
-        enum tsm_file_kind kind = tsm_file_kind(names.names[i]);
+    struct tsm_shard_listing l = {0};
+    int rc = tsm_inventory_list(fs, folder, TSM_LIST_UNCHECKED, &l, err);
+    for (size_t i = 0; i < l.entries.n; i++) {
+        enum tsm_file_kind kind = tsm_file_kind(l.entries.names[i]);
         if (kind != TSM_KIND_OTHER && (kind == TSM_KIND_LOG) == logs)
-            tsm_buf_add(out, names.names[i], strlen(names.names[i]) + 1);
+            tsm_buf_add(out, l.entries.names[i], strlen(l.entries.names[i]) + 1);
     }
-    tsm_names_release(&names);
+    tsm_shard_listing_release(&l);
     return rc == TSM_ENOTFOUND ? tsm_pin_check_links(fs, folder, err) : rc;
 }
 
@@ -258,9 +258,7 @@ static int pin_once(struct tsm_manifest *m, const char *dir, const struct tsm_ba
 /* What influxd has written beside evicted files would hide their points in a backup for good. */
 static int check_settled(const struct tsm_fs *fs, const char *folder, struct tsm_err *err)
 {
-    struct tsm_names names = {0};
-    int rc = tsm_evict_list(fs, folder, &names, err);
-    tsm_names_release(&names);
+    int rc = tsm_evict_check(fs, folder, err);
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 

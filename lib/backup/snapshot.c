@@ -1,11 +1,13 @@
 /* backup/snapshot.c: meta.db and the list of files. */
 #include "backup/snapshot.h"
 
+#include "backup/manifest.h"
 #include "base/alloc.h"
 #include "base/pack.h"
 #include "format/tail.h"
 #include "meta/level.h"
 #include "store/disk/data_dir.h"
+#include "store/inventory/listing.h"
 #include "base/banned.h"
 
 enum {
@@ -155,32 +157,22 @@ int tsm_snapshot_decode(const uint8_t *p, size_t len, struct tsm_snapshot *s, st
 
 /* ---- files ---- */
 
-static bool is_wanted(struct tsm_str name)
-{
-    static const char *const ends[] = {".tsm", ".tsm" TSM_TAIL_SUFFIX, ".tombstone"};
-    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
-        struct tsm_str end = tsm_str_of(ends[i]);
-        if (name.n > end.n && memcmp(name.p + name.n - end.n, end.p, end.n) == 0)
-            return true;
-    }
-    return false;
-}
-
 int tsm_snapshot_list_shard(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                             struct tsm_str rp, uint64_t id, struct tsm_snapshot *out,
                             struct tsm_err *err)
 {
     char *path = tsm_path_shard(dir, db, rp, id);
-    struct tsm_names names = {0};
-    int rc = tsm_fs_list(fs, path, &names, err);
+    struct tsm_shard_listing l = {0};
+    int rc = tsm_inventory_list(fs, path, TSM_LIST_UNCHECKED, &l, err);
     struct tsm_snapshot_shard *s = NULL;
-    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
-        struct tsm_str name = tsm_str_of(names.names[i]);
-        if (!is_wanted(name))
+    for (size_t i = 0; i < l.entries.n && rc == TSM_OK; i++) {
+        struct tsm_str name = tsm_str_of(l.entries.names[i]);
+        enum tsm_file_kind kind = tsm_file_kind(name.p);
+        if (kind == TSM_KIND_OTHER || kind == TSM_KIND_LOG)
             continue;
         struct tsm_fs_stat st;
         bool there;
-        char *file = tsm_path_join(path, names.names[i]);
+        char *file = tsm_path_join(path, l.entries.names[i]);
         rc = tsm_fs_look(fs, file, &st, &there, err);
         if (rc == TSM_OK && there && !st.is_dir && !st.is_special) {
             if (!s) {
@@ -195,7 +187,7 @@ int tsm_snapshot_list_shard(const struct tsm_fs *fs, const char *dir, struct tsm
         }
         tsm_free(file);
     }
-    tsm_names_release(&names);
+    tsm_shard_listing_release(&l);
     tsm_free(path);
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }

@@ -8,7 +8,7 @@
 #include "cli/compact.h"
 #include "store/compact/compaction_all.h"
 #include "store/disk/data_dir.h"
-#include "store/inventory/inventory.h"
+#include "store/inventory/listing.h"
 #include "store/disk/membership.h"
 #include "store/disk/sweep.h"
 #include "base/banned.h"
@@ -129,19 +129,12 @@ static int compact_shard(struct tsm_compact_shard *s, struct tsm_err *err)
 
 static bool has_tsm(const struct tsm_compact *c, const char *dir)
 {
-    struct tsm_names names;
-    bool has = false;
-    if (tsm_fs_list(c->fs, dir, &names, NULL) != TSM_OK)
-        return true; /* then it is tried, and the failure reported */
-    for (size_t i = 0; i < names.n && !has; i++) {
-        struct tsm_file_name name;
-        struct tsm_str text = tsm_str_of(names.names[i]);
-        has = tsm_file_name_parse(text, ".tsm", &name) ||
-              tsm_file_name_parse(text, ".tsm.tmp", &name) ||
-              tsm_file_name_parse(text, ".tsm.index.tmp", &name) ||
-              tsm_file_name_parse(text, ".tombstone", &name);
-    }
-    tsm_names_release(&names);
+    struct tsm_shard_listing l;
+    /* A shard that cannot be listed is tried, and the failure reported. */
+    bool has = tsm_inventory_list(c->fs, dir, TSM_LIST_UNCHECKED, &l, NULL) != TSM_OK;
+    for (size_t i = 0; i < l.nstems && !has; i++)
+        has = l.stems[i].whole || l.stems[i].unfinished || l.stems[i].tombstones;
+    tsm_shard_listing_release(&l);
     return has;
 }
 

@@ -4,6 +4,7 @@
 #include "cli/dense.h"
 #include "store/compact/size_as.h"
 #include "store/disk/data_dir.h"
+#include "store/inventory/listing.h"
 #include "sys/space.h"
 #include "base/banned.h"
 
@@ -41,26 +42,23 @@ static int find_disk(const struct tsm_fs *fs, const char *shard, struct disks *a
 static int add_shard(const struct tsm_compact *c, const char *shard, struct disks *all,
                      struct tsm_err *err)
 {
-    struct tsm_names l = {0};
+    struct tsm_shard_listing l;
     struct disk *disk = NULL;
-    int rc = tsm_fs_list(c->fs, shard, &l, err);
+    int rc = tsm_inventory_list(c->fs, shard, TSM_LIST_UNCHECKED, &l, err);
     if (rc == TSM_OK)
         rc = find_disk(c->fs, shard, all, &disk, err);
     for (size_t i = 0; disk && i < l.n && rc == TSM_OK && !tsm_compact_is_over(c); i++) {
-        struct tsm_file_name name;
         struct tsm_reader *r = NULL;
-        char *path = tsm_path_join(shard, l.names[i]);
-        if (tsm_file_name_parse(tsm_str_of(l.names[i]), ".tsm", &name) &&
-            tsm_reader_open_unread(c->fs, path, &r, NULL) == TSM_OK && r->dense &&
+        if (l.files[i].whole &&
+            tsm_reader_open_unread(c->fs, l.files[i].path, &r, NULL) == TSM_OK && r->dense &&
             tsm_reader_check_keys(r, 0, r->nkeys, NULL) == TSM_OK) {
             uint64_t size = tsm_size_as(r, false);
             disk->growth += size > r->size ? size - r->size : 0;
             disk->largest = r->size > disk->largest ? r->size : disk->largest;
         }
         tsm_reader_close(r);
-        tsm_free(path);
     }
-    tsm_names_release(&l);
+    tsm_shard_listing_release(&l);
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 

@@ -123,24 +123,19 @@ static bool is_listed(const struct tsm_names *l, size_t n, const char *name)
     return false;
 }
 
-void tsm_tail_fold(struct tsm_names *l)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < l->n; i++) {
-        char *name = l->names[i];
-        if (cut_suffix(name) && is_listed(l, n, name))
-            tsm_free(name);
-        else
-            l->names[n++] = name;
-    }
-    l->n = n;
-}
-
 int tsm_tail_list(const struct tsm_fs *fs, const char *dir, struct tsm_names *out,
                   struct tsm_err *err)
 {
     int rc = tsm_fs_list(fs, dir, out, err);
-    tsm_tail_fold(out);
+    size_t n = 0;
+    for (size_t i = 0; i < out->n; i++) {
+        char *name = out->names[i];
+        if (cut_suffix(name) && is_listed(out, n, name))
+            tsm_free(name);
+        else
+            out->names[n++] = name;
+    }
+    out->n = n;
     return rc;
 }
 

@@ -50,8 +50,6 @@ char *tsm_tail_path(const char *tsm_path);
 /* As tsm_fs_list(), but "X.tsm.tail" is listed as "X.tsm", once. */
 int tsm_tail_list(const struct tsm_fs *fs, const char *dir, struct tsm_names *out,
                   struct tsm_err *err);
-/* The same for a listing that tsm_fs_list() has made. */
-void tsm_tail_fold(struct tsm_names *l);
 /* As fs->stat() for a TSM file, or for the tail of one. */
 int tsm_tail_stat(const struct tsm_fs *fs, const char *tsm_path, struct tsm_fs_stat *st);
 /* As tsm_map_open(); *is_tail: the whole file is not here. */

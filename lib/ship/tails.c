@@ -6,6 +6,7 @@
 #include "ship/impl.h"
 #include "store/disk/evict.h"
 #include "store/disk/shard_lock.h"
+#include "store/inventory/listing.h"
 #include "store/read/sources.h"
 #include "base/banned.h"
 
@@ -50,18 +51,18 @@ static int add_tail(struct tsm_ship *s, const struct tsm_shard_source *shard, co
 static int add_shard(struct tsm_ship *s, const struct tsm_shard_source *shard,
                      struct tsm_manifest *m, struct tsm_err *err)
 {
-    struct tsm_names names = {0};
-    int rc = tsm_fs_list(s->fs, shard->path, &names, err);
-    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
-        char *name = names.names[i];
+    struct tsm_shard_listing l = {0};
+    int rc = tsm_inventory_list(s->fs, shard->path, TSM_LIST_UNCHECKED, &l, err);
+    for (size_t i = 0; i < l.entries.n && rc == TSM_OK; i++) {
+        const char *name = l.entries.names[i];
         if (s->lock.fs && strcmp(name, TSM_SHIP_FETCHED) == 0) /* of a killed run */
             rc = tsm_fs_remove(s->fs, tsm_arena_printf(&m->arena, "%s/%s", shard->path, name), err);
         if (tsm_file_kind(name) != TSM_KIND_TAIL)
             continue;
-        name[strlen(name) - strlen(TSM_TAIL_SUFFIX)] = '\0';
-        rc = add_tail(s, shard, name, m, err);
+        struct tsm_str file = tsm_str(name, strlen(name) - strlen(TSM_TAIL_SUFFIX));
+        rc = add_tail(s, shard, tsm_arena_str(&m->arena, file).p, m, err);
     }
-    tsm_names_release(&names);
+    tsm_shard_listing_release(&l);
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 

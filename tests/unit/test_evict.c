@@ -83,17 +83,12 @@ static void make_visited_shard(void)
 /* False: readers refuse the shard. Else its files have the right order and the right deletes. */
 static bool is_readable(void)
 {
-    struct tsm_names names;
-    struct tsm_buf seen = {0}, path = {0};
-    int rc = tsm_evict_list(fs, in_temp(SHARD), &names, NULL);
-    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
-        struct tsm_file_name name;
+    struct tsm_shard_listing l;
+    struct tsm_buf seen = {0};
+    int rc = tsm_evict_list(fs, in_temp(SHARD), TSM_LIST_UNCHECKED, &l, NULL);
+    for (size_t i = 0; i < l.n && rc == TSM_OK; i++) {
         struct tsm_reader *r;
-        if (!tsm_file_name_parse(tsm_str_of(names.names[i]), ".tsm", &name))
-            continue;
-        tsm_buf_reset(&path);
-        tsm_buf_printf(&path, "%s/%s", in_temp(SHARD), names.names[i]);
-        assert_int_equal(tsm_reader_open(fs, tsm_buf_cstr(&path), &r, NULL), TSM_OK);
+        assert_int_equal(tsm_reader_open(fs, l.files[i].path, &r, NULL), TSM_OK);
         tsm_buf_printf(&seen, " %s%d", r->away ? "tail" : "file", (int)r->tmin);
         for (size_t j = 0; j < r->tombstones.n; j++)
             tsm_buf_printf(&seen, "-%d", (int)r->tombstones.items[j].tmin);
@@ -103,9 +98,8 @@ static bool is_readable(void)
         assert_string_equal(tsm_buf_cstr(&seen), " file1 tail2-20 tail3-30 file4-40 file5 file6");
     else
         assert_int_equal(rc, TSM_ECORRUPT);
-    tsm_buf_release(&path);
     tsm_buf_release(&seen);
-    tsm_names_release(&names);
+    tsm_shard_listing_release(&l);
     return rc == TSM_OK;
 }
 

@@ -14,17 +14,14 @@
 
 #include "base/alloc.h"
 #include "store/compact/compaction_files.h"
-#include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/compact/file_set.h"
-#include "store/inventory/inventory.h"
+#include "store/inventory/listing.h"
 #include "store/read/difference.h"
 #include "base/banned.h"
 
 struct cleaning {
     struct tsm_compaction_run *run;
-    struct tsm_names names;
-    struct tsm_inventory inventory;
+    struct tsm_shard_listing listing;
 };
 
 /* An output, open. */
@@ -65,21 +62,18 @@ static int open_without(const struct cleaning *c, char *const *paths, size_t n,
                         struct tsm_shard **s, struct tsm_err *err)
 {
     static const struct tsm_damage skip = {.skip = true};
-    struct tsm_names kept = {.names = tsm_calloc(c->names.n, sizeof(char *))};
-    for (size_t i = 0; i < c->names.n; i++) {
-        struct tsm_file_name name;
-        char *path = tsm_path_join(c->run->dir, c->names.names[i]);
-        bool keep = tsm_file_name_parse(tsm_str_of(c->names.names[i]), ".tsm", &name) &&
-                    tsm_fs_exists(c->run->fs, path);
+    char **kept = tsm_calloc(c->listing.n, sizeof *kept);
+    size_t nkept = 0;
+    for (size_t i = 0; i < c->listing.n; i++) {
+        char *path = c->listing.files[i].path;
+        bool keep = tsm_fs_exists(c->run->fs, path);
         for (size_t k = 0; k < n && keep; k++)
             keep = strcmp(paths[k], path) != 0;
         if (keep)
-            kept.names[kept.n++] = path;
-        else
-            tsm_free(path);
+            kept[nkept++] = path;
     }
-    int rc = tsm_shard_open_files(c->run->fs, kept.names, kept.n, &skip, s, err);
-    tsm_names_release(&kept);
+    int rc = tsm_shard_open_files(c->run->fs, kept, nkept, &skip, s, err);
+    tsm_free(kept);
     return rc;
 }
 
@@ -131,12 +125,13 @@ static int look_at_origin(const struct tsm_fs *fs, const char *path,
     return TSM_OK;
 }
 
-/* The path of an origin of the output, which the caller frees; NULL when it is gone. */
+/* The path of an origin of the output; NULL when it is gone. */
 static int find_origin(const struct cleaning *c, const struct output *o, size_t i, char **path,
                        enum origin *what, struct tsm_err *err)
 {
     *what = GONE;
-    *path = tsm_compaction_find_file(c->run->dir, &c->names, o->r->origins[i].name);
+    const struct tsm_data_file *f = tsm_shard_listing_find(&c->listing, o->r->origins[i].name);
+    *path = f ? f->path : NULL;
     return *path ? look_at_origin(c->run->fs, *path, &o->r->origins[i], what, err) : TSM_OK;
 }
 
@@ -146,18 +141,17 @@ static int remove_origins(const struct cleaning *c, const struct output *o, stru
 {
     int rc = TSM_OK;
     enum origin what = GONE;
-    struct tsm_names left = {.names = tsm_calloc(o->r->norigins, sizeof(char *))};
+    char **left = tsm_calloc(o->r->norigins, sizeof *left);
+    size_t nleft = 0;
     for (size_t i = 0; i < o->r->norigins && rc == TSM_OK && what != DOUBTFUL; i++) {
         char *path;
         rc = find_origin(c, o, i, &path, &what, err);
         if (rc == TSM_OK && what == THERE)
-            left.names[left.n++] = path;
-        else
-            tsm_free(path);
+            left[nleft++] = path;
     }
-    if (rc == TSM_OK && left.n)
-        rc = remove_redundant(c, left.names, left.n, err);
-    tsm_names_release(&left);
+    if (rc == TSM_OK && nleft)
+        rc = remove_redundant(c, left, nleft, err);
+    tsm_free(left);
     return rc;
 }
 
@@ -171,7 +165,6 @@ static int all_origins_are_there(const struct cleaning *c, const struct output *
         enum origin what;
         rc = find_origin(c, o, i, &path, &what, err);
         *all = what == THERE;
-        tsm_free(path);
     }
     return rc;
 }
@@ -181,11 +174,8 @@ static int all_origins_are_there(const struct cleaning *c, const struct output *
 static bool any_origin_is_listed(const struct cleaning *c, const struct tsm_reader *r)
 {
     bool any = false;
-    for (size_t i = 0; i < r->norigins && !any; i++) {
-        char *path = tsm_compaction_find_file(c->run->dir, &c->names, r->origins[i].name);
-        any = path != NULL;
-        tsm_free(path);
-    }
+    for (size_t i = 0; i < r->norigins && !any; i++)
+        any = tsm_shard_listing_find(&c->listing, r->origins[i].name) != NULL;
     return any;
 }
 
@@ -195,13 +185,12 @@ static int is_part(const struct cleaning *c, const struct tsm_reader *r, struct 
                    uint32_t number, bool *is, bool *last, struct tsm_err *err)
 {
     struct tsm_reader *other = NULL;
-    char *path = tsm_compaction_find_file(c->run->dir, &c->names, name);
-    int rc = path ? open_proof(c->run->fs, path, &other, err) : TSM_OK;
+    const struct tsm_data_file *f = tsm_shard_listing_find(&c->listing, name);
+    int rc = f ? open_proof(c->run->fs, f->path, &other, err) : TSM_OK;
     *is = other && other->part.number == number && other->norigins == r->norigins &&
           memcmp(other->origins, r->origins, r->norigins * sizeof *r->origins) == 0;
     *last = *is && other->part.last;
     tsm_reader_close(other);
-    tsm_free(path);
     return rc;
 }
 
@@ -221,16 +210,15 @@ static int is_complete(const struct cleaning *c, const struct output *o, bool *c
 }
 
 /* A file that may be an output: only what a compaction wrote has origins. */
-static int clean_behind(const struct cleaning *c, const char *text, struct tsm_err *err)
+static int clean_behind(const struct cleaning *c, const struct tsm_data_file *f,
+                        struct tsm_err *err)
 {
-    struct output o;
     struct tsm_reader *r;
-    if (!tsm_file_name_parse(tsm_str_of(text), ".tsm", &o.name) || o.name.level < 2)
+    if (f->name.level < 2)
         return TSM_OK;
-    char *path = tsm_path_join(c->run->dir, text);
-    int rc = open_proof(c->run->fs, path, &r, err);
+    int rc = open_proof(c->run->fs, f->path, &r, err);
     if (rc == TSM_OK && r && any_origin_is_listed(c, r)) {
-        o.r = r;
+        struct output o = {r, f->name};
         bool complete = false, redundant = false;
         rc = is_complete(c, &o, &complete, err);
         if (rc == TSM_OK && complete)
@@ -238,39 +226,9 @@ static int clean_behind(const struct cleaning *c, const char *text, struct tsm_e
         else if (rc == TSM_OK)
             rc = all_origins_are_there(c, &o, &redundant, err);
         if (rc == TSM_OK && redundant && !r->away)
-            rc = remove_redundant(c, &path, 1, err);
+            rc = remove_redundant(c, &f->path, 1, err);
     }
     tsm_reader_close(r);
-    tsm_free(path);
-    return rc;
-}
-
-/* ---- unfinished files ---- */
-
-/* What a compaction was writing. The temporary files of a flush are the writer's. */
-static bool is_unfinished(const char *text)
-{
-    struct tsm_file_name name;
-    struct tsm_str s = tsm_str_of(text);
-    return (tsm_file_name_parse(s, ".tsm.tmp", &name) ||
-            tsm_file_name_parse(s, ".tsm" TSM_TAIL_SUFFIX ".tmp", &name) ||
-            tsm_file_name_parse(s, ".tsm.index.tmp", &name)) &&
-           name.level >= 2;
-}
-
-/* What nobody will finish any more. */
-static int remove_unfinished(const struct cleaning *c, struct tsm_err *err)
-{
-    int rc = TSM_OK;
-    for (size_t i = 0; i < c->names.n && rc == TSM_OK; i++) {
-        const char *text = c->names.names[i];
-        if ((!is_unfinished(text) && !tsm_is_orphan_tombstone(&c->names, i)) ||
-            tsm_inventory_find(&c->inventory, text))
-            continue;
-        char *path = tsm_path_join(c->run->dir, text);
-        rc = tsm_fs_remove(c->run->fs, path, err);
-        tsm_free(path);
-    }
     return rc;
 }
 
@@ -285,19 +243,17 @@ int tsm_compaction_clean(struct tsm_compaction_run *run, struct tsm_err *err)
     if (rc == TSM_OK)
         rc = tsm_evict_settle_locked(run->fs, run->dir, err);
     if (rc == TSM_OK)
-        rc = tsm_tail_list(run->fs, run->dir, &c.names, err);
+        rc = tsm_inventory_list(run->fs, run->dir, TSM_LIST_CHECKED, &c.listing, err);
     /* Whoever was killed may have got no further than to make its last change visible. */
     if (rc == TSM_OK)
         rc = tsm_fs_sync_dir(run->fs, run->dir, err);
     if (rc == TSM_OK)
-        rc = tsm_inventory_check(run->fs, run->dir, &c.inventory, err);
-    if (rc == TSM_OK)
-        rc = remove_unfinished(&c, err);
+        rc = tsm_inventory_remove_leftovers(&c.listing, TSM_LEFT_BY_COMPACTION,
+                                            &c.listing.inventory, err);
     tsm_lock_release(&lock);
-    bool complete = tsm_inventory_complete(&c.inventory, NULL) == TSM_OK;
-    for (size_t i = 0; i < c.names.n && complete && rc == TSM_OK; i++)
-        rc = clean_behind(&c, c.names.names[i], err);
-    tsm_inventory_release(&c.inventory);
-    tsm_names_release(&c.names);
+    bool complete = tsm_inventory_complete(&c.listing.inventory, NULL) == TSM_OK;
+    for (size_t i = 0; i < c.listing.n && complete && rc == TSM_OK; i++)
+        rc = clean_behind(&c, &c.listing.files[i], err);
+    tsm_shard_listing_release(&c.listing);
     return rc;
 }

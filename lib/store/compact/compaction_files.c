@@ -25,18 +25,6 @@ int tsm_compaction_check_inventory(const struct tsm_compaction_run *run, struct 
     return rc;
 }
 
-char *tsm_compaction_find_file(const char *dir, const struct tsm_names *names,
-                               struct tsm_file_name name)
-{
-    for (size_t i = 0; i < names->n; i++) {
-        struct tsm_file_name n;
-        if (tsm_file_name_parse(tsm_str_of(names->names[i]), ".tsm", &n) &&
-            tsm_file_name_compare(n, name) == 0)
-            return tsm_path_join(dir, names->names[i]);
-    }
-    return NULL;
-}
-
 static int remove_beside(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
 {
     char *beside = tsm_tombstone_path(path);

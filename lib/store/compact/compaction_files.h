@@ -11,10 +11,6 @@
 
 int tsm_compaction_lock_deletes(const struct tsm_compaction_run *run, struct tsm_lock *lock,
                                 struct tsm_err *err);
-/* A file's path by its name, as it is written in the listing; NULL: there is none. The caller frees
- * it. */
-char *tsm_compaction_find_file(const char *dir, const struct tsm_names *names,
-                               struct tsm_file_name name);
 /* Removes files and, when they are durably gone, their tombstones. They go in the order given, each
  * durably before the next, unless they are disjoint: none has a value for a time of a key that
  * another one has, so it does not matter which of them a crash leaves. The caller holds the lock of

@@ -13,6 +13,7 @@
 #include "store/compact/merge_gain.h"
 #include "store/compact/size_as.h"
 #include "store/disk/data_dir.h"
+#include "store/inventory/listing.h"
 #include "base/banned.h"
 
 enum {
@@ -632,22 +633,17 @@ static bool is_inherited(const struct planning *p, const struct tsm_reader *r)
 
 bool tsm_compaction_finds_inherited(const struct tsm_fs *fs, const char *dir)
 {
-    struct tsm_names names = {0};
+    struct tsm_shard_listing l;
     bool found = false;
-    int rc = tsm_fs_list(fs, dir, &names, NULL);
-    for (size_t i = 0; rc == TSM_OK && i < names.n && !found; i++) {
-        struct tsm_file_name name;
+    int rc = tsm_inventory_list(fs, dir, TSM_LIST_UNCHECKED, &l, NULL);
+    for (size_t i = 0; rc == TSM_OK && i < l.n && !found; i++) {
         struct tsm_reader *r;
-        if (!tsm_file_name_parse(tsm_str_of(names.names[i]), ".tsm", &name))
-            continue;
-        char *path = tsm_path_join(dir, names.names[i]);
-        if (tsm_reader_open_unread(fs, path, &r, NULL) == TSM_OK) {
+        if (l.files[i].whole && tsm_reader_open_unread(fs, l.files[i].path, &r, NULL) == TSM_OK) {
             found = is_inherited(NULL, r);
             tsm_reader_close(r);
         }
-        tsm_free(path);
     }
-    tsm_names_release(&names);
+    tsm_shard_listing_release(&l);
     return found;
 }
 

@@ -19,7 +19,7 @@
 #include "store/read/scan.h"
 #include "meta/dense_guard.h"
 #include "store/compact/size_as.h"
-#include "store/inventory/inventory.h"
+#include "store/inventory/listing.h"
 #include "sys/space.h"
 #include "base/banned.h"
 
@@ -28,7 +28,7 @@
 struct job {
     struct tsm_compaction_run *run;
     const struct tsm_compaction *c;
-    struct tsm_names names;
+    struct tsm_shard_listing listing;
     char **paths; /* of the inputs */
     uint64_t bytes;
     struct tsm_shard *inputs;
@@ -39,30 +39,31 @@ struct job {
 
 static void release_job(struct job *j)
 {
-    for (size_t i = 0; j->paths && i < j->c->ninputs; i++)
-        tsm_free(j->paths[i]);
     tsm_free(j->paths);
     tsm_shard_close(j->inputs);
     tsm_merge_release(&j->merge);
     tsm_free(j->origins);
     tsm_fences_release(&j->fences);
-    tsm_names_release(&j->names);
+    tsm_shard_listing_release(&j->listing);
 }
 
 /* Finds the inputs in the folder, and what they take. */
 static int find_inputs(struct job *j, struct tsm_err *err)
 {
     const struct tsm_fs *fs = j->run->fs;
-    int rc = tsm_tail_list(fs, j->run->dir, &j->names, err);
+    int rc = tsm_inventory_list(fs, j->run->dir, TSM_LIST_CHECKED, &j->listing, err);
+    if (rc == TSM_OK)
+        rc = tsm_inventory_complete(&j->listing.inventory, err);
     j->paths = tsm_calloc(j->c->ninputs, sizeof(char *));
     for (size_t i = 0; i < j->c->ninputs && rc == TSM_OK; i++) {
         struct tsm_fs_stat st;
         char text[TSM_NAME_MAX];
-        j->paths[i] = tsm_compaction_find_file(j->run->dir, &j->names, j->c->inputs[i]);
-        if (!j->paths[i]) {
+        const struct tsm_data_file *f = tsm_shard_listing_find(&j->listing, j->c->inputs[i]);
+        if (!f) {
             tsm_file_name_format(text, j->c->inputs[i], ".tsm");
             return tsm_err_set(err, TSM_ENOTFOUND, "%s/%s: no such file", j->run->dir, text);
         }
+        j->paths[i] = f->path;
         int s = tsm_tail_stat(fs, j->paths[i], &st);
         if (s < 0)
             rc = tsm_err_sys(err, -s, "stat %s", j->paths[i]);
@@ -113,15 +114,12 @@ static int open_fences(struct job *j, struct tsm_err *err)
         tmax = r->tmax > tmax ? r->tmax : tmax;
     }
     int rc = TSM_OK;
-    for (size_t i = 0; i < j->names.n && rc == TSM_OK; i++) {
-        struct tsm_file_name name;
+    for (size_t i = 0; i < j->listing.n && rc == TSM_OK; i++) {
+        const struct tsm_data_file *f = &j->listing.files[i];
         struct tsm_reader *r;
-        if (!tsm_file_name_parse(tsm_str_of(j->names.names[i]), ".tsm", &name) ||
-            tsm_file_name_late(name) || is_input(j->c, name))
+        if (tsm_file_name_late(f->name) || is_input(j->c, f->name))
             continue;
-        char *path = tsm_path_join(j->run->dir, j->names.names[i]);
-        rc = tsm_reader_open_bare(j->run->fs, path, &r, err);
-        tsm_free(path);
+        rc = tsm_reader_open_bare(j->run->fs, f->path, &r, err);
         /* where its blocks are cannot be known; the values are right all the same */
         if (rc == TSM_ECORRUPT) {
             rc = TSM_OK;
@@ -367,8 +365,6 @@ int tsm_compaction_execute(struct tsm_compaction_run *run, const struct tsm_comp
     if (c->ninputs == 0 || c->action == TSM_COMPACTION_EXPIRE)
         return tsm_err_set(err, TSM_EUSAGE, "%s: a compaction without inputs", run->dir);
     int rc = tsm_compaction_check(run->fs, run->dir, c, err);
-    if (rc == TSM_OK)
-        rc = tsm_compaction_check_inventory(run, err);
     if (rc == TSM_OK)
         rc = find_inputs(&j, err);
     if (rc == TSM_OK)

@@ -4,9 +4,9 @@
 #include <errno.h>
 
 #include "base/alloc.h"
-#include "base/sort.h"
 #include "store/compact/compaction.h"
 #include "store/disk/data_dir.h"
+#include "store/inventory/listing.h"
 #include "sys/map_budget.h"
 #include "base/banned.h"
 
@@ -14,52 +14,24 @@ enum {
     MAX_LISTINGS = 20, /* a delete or another compaction does not take files away so often */
 };
 
-static int compare_files(const void *a, const void *b)
-{
-    return tsm_file_name_compare(((const struct tsm_set_file *)a)->name,
-                                 ((const struct tsm_set_file *)b)->name);
-}
-
-static int compare_names(const void *a, const void *b)
-{
-    return tsm_file_name_compare(*(const struct tsm_file_name *)a,
-                                 *(const struct tsm_file_name *)b);
-}
-
-/* Whether text is how the name is written in general. */
-static bool is_usual(const char *text, struct tsm_file_name name, const char *suffix)
-{
-    char again[TSM_NAME_MAX];
-    tsm_file_name_format(again, name, suffix);
-    return strcmp(text, again) == 0;
-}
-
 static void add_taken(struct tsm_file_set *s, struct tsm_file_name name)
 {
     TSM_GROW(s->taken, s->ntaken + 1, s->captaken);
     s->taken[s->ntaken++] = name;
 }
 
-/* Adds an entry of the folder. TSM_ENOTFOUND: it is gone. */
-static int add_entry(struct tsm_file_set *s, const char *text, struct tsm_err *err)
+/* TSM_ENOTFOUND: the file is gone. */
+static int add_file(struct tsm_file_set *s, const struct tsm_data_file *f, struct tsm_err *err)
 {
-    struct tsm_file_name name;
-    if (tsm_file_name_parse(tsm_str_of(text), ".tombstone", &name))
-        add_taken(s, name);
-    if (!tsm_file_name_parse(tsm_str_of(text), ".tsm", &name))
-        return TSM_OK;
     struct tsm_fs_stat st;
-    char *path = tsm_path_join(s->dir, text);
-    int e = tsm_tail_stat(s->fs, path, &st);
-    int rc = e < 0 ? tsm_err_sys(err, -e, "open %s", path) : TSM_OK;
-    tsm_free(path);
-    if (rc != TSM_OK)
-        return rc;
-    add_taken(s, name);
+    int e = tsm_tail_stat(s->fs, f->path, &st);
+    if (e < 0)
+        return tsm_err_sys(err, -e, "open %s", f->path);
     TSM_GROW(s->files, s->n + 1, s->cap);
     s->files[s->n++] = (struct tsm_set_file){
-        .name = name,
-        .unreadable = !is_usual(text, name, ".tsm") || name.level >= TSM_LAST_LEVEL,
+        .name = f->name,
+        .unreadable = !f->canonical || f->name.level >= TSM_LAST_LEVEL,
+        .tombstones = f->tombstones,
         .size = st.size,
         .mtime = st.mtime,
     };
@@ -82,22 +54,15 @@ static void empty(struct tsm_file_set *s)
 
 static int list_once(struct tsm_file_set *s, struct tsm_err *err)
 {
-    struct tsm_names names;
-    int rc = tsm_tail_list(s->fs, s->dir, &names, err);
-    if (rc != TSM_OK)
-        return rc == TSM_ENOTFOUND ? TSM_OK : rc;
-    for (size_t i = 0; i < names.n && rc == TSM_OK; i++)
-        rc = add_entry(s, names.names[i], err);
-    tsm_sort(s->files, s->n, sizeof *s->files, compare_files);
-    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
-        struct tsm_file_name name;
-        if (!tsm_file_name_parse(tsm_str_of(names.names[i]), ".tombstone", &name))
-            continue;
-        for (size_t j = tsm_file_set_find(s, name);
-             j < s->n && tsm_file_name_compare(s->files[j].name, name) == 0; j++)
-            s->files[j].tombstones = true;
-    }
-    tsm_names_release(&names);
+    struct tsm_shard_listing l;
+    int rc = tsm_inventory_list(s->fs, s->dir, TSM_LIST_UNCHECKED, &l, err);
+    rc = rc == TSM_ENOTFOUND ? TSM_OK : rc;
+    for (size_t i = 0; i < l.n && rc == TSM_OK; i++)
+        rc = add_file(s, &l.files[i], err);
+    for (size_t i = 0; i < l.nstems; i++)
+        if (l.stems[i].whole || l.stems[i].tail || l.stems[i].tombstones)
+            add_taken(s, l.stems[i].name);
+    tsm_shard_listing_release(&l);
     return rc;
 }
 
@@ -116,7 +81,6 @@ int tsm_file_set_list(const struct tsm_fs *fs, const char *dir, struct tsm_file_
             err->code = TSM_EIO; /* a link to nothing */
         return rc == TSM_ENOTFOUND ? TSM_EIO : rc;
     }
-    tsm_sort(s->taken, s->ntaken, sizeof *s->taken, compare_names);
     while (s->nordered < s->n && !tsm_file_name_late(s->files[s->nordered].name))
         s->nordered++;
     return TSM_OK;
@@ -151,15 +115,7 @@ int tsm_file_set_open(struct tsm_file_set *s, size_t i, const struct tsm_damage 
 
 size_t tsm_file_set_find(const struct tsm_file_set *s, struct tsm_file_name name)
 {
-    size_t from = 0, to = s->n;
-    while (from < to) {
-        size_t middle = from + (to - from) / 2;
-        if (tsm_file_name_compare(s->files[middle].name, name) < 0)
-            from = middle + 1;
-        else
-            to = middle;
-    }
-    return from < s->n && tsm_file_name_compare(s->files[from].name, name) == 0 ? from : s->n;
+    return tsm_file_name_find(s->files, s->n, sizeof *s->files, name);
 }
 
 bool tsm_file_set_taken(const struct tsm_file_set *s, uint32_t generation, uint32_t *level)
@@ -186,19 +142,4 @@ void tsm_file_set_release(struct tsm_file_set *s)
     tsm_free(s->taken);
     tsm_free(s->dir);
     *s = (struct tsm_file_set){0};
-}
-
-bool tsm_is_orphan_tombstone(const struct tsm_names *names, size_t at)
-{
-    const char *text = names->names[at];
-    struct tsm_file_name name;
-    if (!tsm_file_name_parse(tsm_str_of(text), ".tombstone", &name))
-        return false;
-    size_t n = (size_t)(strchr(text, '.') - text);
-    /* ".tombstone" sorts before ".tsm". */
-    for (size_t i = at + 1; i < names->n && strncmp(names->names[i], text, n) == 0; i++)
-        if (strncmp(names->names[i] + n, ".tsm", 4) == 0 &&
-            strcmp(names->names[i] + n, ".tsm.tmp") != 0)
-            return false;
-    return true;
 }

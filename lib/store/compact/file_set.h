@@ -48,9 +48,4 @@ bool tsm_file_set_taken(const struct tsm_file_set *s, uint32_t generation, uint3
 void tsm_file_set_trim(struct tsm_file_set *s, size_t n);
 void tsm_file_set_release(struct tsm_file_set *s);
 
-/* Whether name `at` of a listing is a tombstone file without its TSM file. If another TSM file
- * got that name, its values would be deleted. A tombstone file is still needed when its TSM file
- * was set aside (.tsm.bad). */
-bool tsm_is_orphan_tombstone(const struct tsm_names *names, size_t at);
-
 #endif

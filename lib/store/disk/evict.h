@@ -13,6 +13,7 @@
 #define TSM_STORE_EVICT_H
 
 #include "format/tail.h"
+#include "store/inventory/listing.h"
 
 /* Evicts the file `path` in folder `dir`, which the pool has as `object`. The caller has the locks
  * of the shard (store/disk/shard_lock.h). *freed: bytes. When the tail would be half as large as
@@ -56,9 +57,11 @@ int tsm_evict_repair(const struct tsm_fs *fs, const char *shard_dir, const char 
                      bool *undone, struct tsm_err *err);
 /* Only renews the notes, for a caller that has replaced all files of a shard. */
 int tsm_evict_note(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err);
-/* As tsm_tail_list(). TSM_ECORRUPT: answers would be wrong until the shard is settled; `out` has
- * the names all the same. Release `out` also after an error. */
-int tsm_evict_list(const struct tsm_fs *fs, const char *shard_dir, struct tsm_names *out,
-                   struct tsm_err *err);
+/* As tsm_inventory_list(). TSM_ECORRUPT: answers would be wrong until the shard is settled; `out`
+ * has the files all the same. Release `out` also after an error. */
+int tsm_evict_list(const struct tsm_fs *fs, const char *shard_dir, enum tsm_list_mode mode,
+                   struct tsm_shard_listing *out, struct tsm_err *err);
+/* Returns what tsm_evict_list() would, for a caller that needs no listing. */
+int tsm_evict_check(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err);
 
 #endif

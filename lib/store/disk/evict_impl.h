@@ -19,35 +19,29 @@
 #include "format/tsm_file.h"
 #include "store/disk/evict.h"
 
-/* What a folder has under one generation and level. */
-struct tsm_evict_name {
-    struct tsm_file_name name;
-    const char *stem; /* the path without a suffix */
-    bool whole, tail, tombstones, deletes;
-    /* With both a whole file and a tail: what the whole file is. */
-    enum { TSM_TWIN_NONE, TSM_TWIN_SAME, TSM_TWIN_DAMAGED, TSM_TWIN_STRANGER } twin;
-};
+/* With both a whole file and a tail: what the whole file is. */
+enum tsm_twin { TSM_TWIN_NONE, TSM_TWIN_SAME, TSM_TWIN_DAMAGED, TSM_TWIN_STRANGER };
 
 struct tsm_evict_shard {
     const struct tsm_fs *fs;
     const char *dir;
-    struct tsm_evict_name *names; /* ascending */
-    size_t n, cap;
-    const struct tsm_evict_name *last_tail; /* NULL: there is none */
-    bool has_note, has_fields;              /* evicted.note, fields.idx */
+    struct tsm_shard_listing listing;  /* only of tsm_evict_shard_list() */
+    const struct tsm_data_file *names; /* the listing's stems; none if nothing is evicted */
+    enum tsm_twin *twins;              /* for each name */
+    size_t n;
+    const struct tsm_data_file *last_tail; /* NULL: there is none */
+    bool has_note, has_fields;             /* evicted.note, fields.idx */
     struct tsm_arena arena;
 };
 
 void tsm_evict_shard_init(struct tsm_evict_shard *s, const struct tsm_fs *fs, const char *dir,
-                          const struct tsm_names *listing);
+                          const struct tsm_shard_listing *listing);
 /* The same with a new listing. A missing folder is empty. Release s also after an error. */
 int tsm_evict_shard_list(struct tsm_evict_shard *s, const struct tsm_fs *fs, const char *dir,
                          struct tsm_err *err);
 void tsm_evict_shard_release(struct tsm_evict_shard *s);
-/* False: the folder has no trace of an eviction. Costs half of a listing. */
-bool tsm_evict_may_concern(const struct tsm_fs *fs, const char *dir);
 /* Lives as long as s. */
-const char *tsm_evict_path(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
+const char *tsm_evict_path(struct tsm_evict_shard *s, const struct tsm_data_file *f,
                            const char *suffix);
 
 /* The records of evicted.note. *known is false when it is missing or damaged. */
@@ -56,7 +50,7 @@ int tsm_evict_read_note(struct tsm_evict_shard *s, struct tsm_buf *note, bool *k
 /* Whether the note has this file, or one of its generation from which it was compacted. */
 bool tsm_evict_is_noted(const struct tsm_buf *note, struct tsm_file_name name, uint64_t size);
 /* The noted tombstone file of a tail. Empty when there is none, or it is another file's. */
-int tsm_evict_read_deletes(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
+int tsm_evict_read_deletes(struct tsm_evict_shard *s, const struct tsm_data_file *f,
                            struct tsm_buf *bytes, struct tsm_err *err);
 /* Whether tsm_evict_note() would change anything. */
 int tsm_evict_note_is_due(struct tsm_evict_shard *s, bool *due, struct tsm_err *err);

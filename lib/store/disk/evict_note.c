@@ -5,75 +5,26 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "base/alloc.h"
 #include "base/bytes.h"
-#include "base/sort.h"
 #include "format/tombstone.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
-
-#define NOTE "evicted.note"
-#define DELETES ".deletes"
 
 enum { RECORD = 16, DIGEST = 8, NOTE_MOST = INT32_MAX };
 
 /* ---- the folder ------------------------------------------------------------------------------ */
 
-static int by_name(const void *a, const void *b)
-{
-    return tsm_file_name_compare(((const struct tsm_evict_name *)a)->name,
-                                 ((const struct tsm_evict_name *)b)->name);
-}
-
-/* A sorted listing has the entries of one name side by side. */
-static void add_entry(struct tsm_evict_shard *s, const char *text)
-{
-    struct tsm_file_name name;
-    const char *suffix = strchr(text, '.');
-    if (!suffix || !tsm_file_name_parse(tsm_str_of(text), suffix, &name))
-        return;
-    const char *stem = tsm_arena_printf(&s->arena, "%s/%.*s", s->dir, (int)(suffix - text), text);
-    if (s->n == 0 || strcmp(s->names[s->n - 1].stem, stem) != 0) {
-        TSM_GROW(s->names, s->n + 1, s->cap);
-        s->names[s->n++] = (struct tsm_evict_name){.name = name, .stem = stem};
-    }
-    struct tsm_evict_name *f = &s->names[s->n - 1];
-    f->whole |= strcmp(suffix, ".tsm") == 0;
-    f->tail |= strcmp(suffix, ".tsm" TSM_TAIL_SUFFIX) == 0;
-    f->tombstones |= strcmp(suffix, ".tombstone") == 0;
-    f->deletes |= strcmp(suffix, DELETES) == 0;
-}
-
-static bool is_of_eviction(const char *name)
-{
-    return strstr(name, TSM_TAIL_SUFFIX) || strstr(name, DELETES);
-}
-
-static int stop_at_trace(void *unused, const char *name)
-{
-    (void)unused;
-    return is_of_eviction(name) || strcmp(name, NOTE) == 0;
-}
-
-bool tsm_evict_may_concern(const struct tsm_fs *fs, const char *dir)
-{
-    return fs->list(fs->ctx, dir, stop_at_trace, NULL) != 0;
-}
-
 void tsm_evict_shard_init(struct tsm_evict_shard *s, const struct tsm_fs *fs, const char *dir,
-                          const struct tsm_names *listing)
+                          const struct tsm_shard_listing *listing)
 {
-    bool concerned = false;
-    *s = (struct tsm_evict_shard){.fs = fs, .dir = dir};
-    for (size_t i = 0; i < listing->n; i++) {
-        const char *text = listing->names[i];
-        s->has_note |= strcmp(text, NOTE) == 0;
+    *s = (struct tsm_evict_shard){.fs = fs, .dir = dir, .names = listing->stems};
+    for (size_t i = 0; i < listing->entries.n; i++) {
+        const char *text = listing->entries.names[i];
+        s->has_note |= strcmp(text, TSM_EVICT_NOTE) == 0;
         s->has_fields |= strcmp(text, "fields.idx") == 0 || strcmp(text, "fields.idxl") == 0;
-        concerned |= is_of_eviction(text);
     }
-    for (size_t i = 0; i < listing->n && concerned; i++)
-        add_entry(s, listing->names[i]);
-    tsm_sort(s->names, s->n, sizeof *s->names, by_name);
+    s->n = listing->evicted ? listing->nstems : 0;
+    s->twins = s->n ? tsm_arena_calloc(&s->arena, s->n * sizeof *s->twins) : NULL;
     for (size_t i = 0; i < s->n; i++)
         if (s->names[i].tail)
             s->last_tail = &s->names[i];
@@ -82,21 +33,21 @@ void tsm_evict_shard_init(struct tsm_evict_shard *s, const struct tsm_fs *fs, co
 int tsm_evict_shard_list(struct tsm_evict_shard *s, const struct tsm_fs *fs, const char *dir,
                          struct tsm_err *err)
 {
-    struct tsm_names listing;
-    int rc = tsm_fs_list(fs, dir, &listing, err);
+    struct tsm_shard_listing listing;
+    int rc = tsm_inventory_list(fs, dir, TSM_LIST_UNCHECKED, &listing, err);
     tsm_evict_shard_init(s, fs, dir, &listing);
-    tsm_names_release(&listing);
+    s->listing = listing;
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 
 void tsm_evict_shard_release(struct tsm_evict_shard *s)
 {
-    tsm_free(s->names);
+    tsm_shard_listing_release(&s->listing);
     tsm_arena_release(&s->arena);
     *s = (struct tsm_evict_shard){0};
 }
 
-const char *tsm_evict_path(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
+const char *tsm_evict_path(struct tsm_evict_shard *s, const struct tsm_data_file *f,
                            const char *suffix)
 {
     return tsm_arena_printf(&s->arena, "%s%s", f->stem, suffix);
@@ -106,7 +57,7 @@ const char *tsm_evict_path(struct tsm_evict_shard *s, const struct tsm_evict_nam
 
 static const char *note_path(struct tsm_evict_shard *s)
 {
-    return tsm_arena_printf(&s->arena, "%s/" NOTE, s->dir);
+    return tsm_arena_printf(&s->arena, "%s/" TSM_EVICT_NOTE, s->dir);
 }
 
 static int read_if_there(const struct tsm_fs *fs, const char *path, struct tsm_buf *bytes,
@@ -140,7 +91,7 @@ bool tsm_evict_is_noted(const struct tsm_buf *note, struct tsm_file_name name, u
 }
 
 /* The digest of an evicted file. 0: the head of its tail is damaged. */
-static int read_digest(struct tsm_evict_shard *s, const struct tsm_evict_name *f, uint64_t *digest,
+static int read_digest(struct tsm_evict_shard *s, const struct tsm_data_file *f, uint64_t *digest,
                        struct tsm_err *err)
 {
     struct tsm_map_file m = {0};
@@ -151,7 +102,7 @@ static int read_digest(struct tsm_evict_shard *s, const struct tsm_evict_name *f
     return rc;
 }
 
-int tsm_evict_read_deletes(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
+int tsm_evict_read_deletes(struct tsm_evict_shard *s, const struct tsm_data_file *f,
                            struct tsm_buf *bytes, struct tsm_err *err)
 {
     struct tsm_buf all = {0};
@@ -160,7 +111,7 @@ int tsm_evict_read_deletes(struct tsm_evict_shard *s, const struct tsm_evict_nam
         return TSM_OK;
     int rc = read_digest(s, f, &digest, err);
     if (rc == TSM_OK)
-        rc = read_if_there(s->fs, tsm_evict_path(s, f, DELETES), &all, err);
+        rc = read_if_there(s->fs, tsm_evict_path(s, f, TSM_EVICT_DELETES), &all, err);
     if (rc == TSM_OK && all.len > DIGEST && tsm_get_be64(all.data) == digest)
         tsm_buf_add(bytes, all.data + DIGEST, all.len - DIGEST);
     tsm_buf_release(&all);
@@ -202,7 +153,7 @@ static int put(struct noting *n, const char *path, const struct tsm_buf *bytes, 
 }
 
 /* With a damaged tail or tombstone file the earlier copy stays. */
-static int note_deletes(struct noting *n, const struct tsm_evict_name *f, struct tsm_err *err)
+static int note_deletes(struct noting *n, const struct tsm_data_file *f, struct tsm_err *err)
 {
     struct tsm_evict_shard *s = n->s;
     struct tsm_buf bytes = {0}, copy = {0};
@@ -218,7 +169,7 @@ static int note_deletes(struct noting *n, const struct tsm_evict_name *f, struct
         tsm_buf_str(&copy, tsm_buf_view(&bytes));
     }
     if (rc == TSM_OK && (digest || !f->tail))
-        rc = put(n, tsm_evict_path(s, f, DELETES), &copy, err);
+        rc = put(n, tsm_evict_path(s, f, TSM_EVICT_DELETES), &copy, err);
     tsm_tombstones_release(&t);
     tsm_buf_release(&copy);
     tsm_buf_release(&bytes);
@@ -231,7 +182,7 @@ static int note_whole_files(struct noting *n, struct tsm_err *err)
     struct tsm_buf note = {0};
     int rc = TSM_OK;
     for (size_t i = 0; s->last_tail && i < s->n && rc == TSM_OK; i++) {
-        const struct tsm_evict_name *f = &s->names[i];
+        const struct tsm_data_file *f = &s->names[i];
         struct tsm_fs_stat st = {0};
         bool there = false;
         if (f->whole && f->name.generation <= s->last_tail->name.generation)

@@ -23,10 +23,10 @@
 #define ADDED ".added" /* the operator's mark on the first file that influxd has added */
 
 struct findings {
-    size_t first;                       /* whole files from this name on are renamed; n: none */
-    const struct tsm_evict_name *bare;  /* a tail whose tombstones are gone, or NULL */
-    const struct tsm_evict_name *mixed; /* its tombstones may be of either twin, or NULL */
-    bool twins;                         /* some name has a tail and a whole file */
+    size_t first;                      /* whole files from this name on are renamed; n: none */
+    const struct tsm_data_file *bare;  /* a tail whose tombstones are gone, or NULL */
+    const struct tsm_data_file *mixed; /* its tombstones may be of either twin, or NULL */
+    bool twins;                        /* some name has a tail and a whole file */
 };
 
 static int stat_of(const struct tsm_evict_shard *s, const char *path, struct tsm_fs_stat *st,
@@ -58,11 +58,12 @@ static const char *data_dir_of(struct tsm_evict_shard *s)
 
 /* ---- a whole file with the name of a tail ---------------------------------------------------- */
 
-static int compare_twins(struct tsm_evict_shard *s, struct tsm_evict_name *f, struct tsm_err *err)
+static int compare_twins(struct tsm_evict_shard *s, const struct tsm_data_file *f,
+                         enum tsm_twin *twin, struct tsm_err *err)
 {
     struct tsm_map_file whole = {0}, tail = {0};
     struct tsm_tail t = {0};
-    const char *path = tsm_evict_path(s, f, ".tsm");
+    const char *path = f->path;
     int rc = tsm_map_open(s->fs, path, &whole, err);
     if (rc == TSM_OK)
         rc = tsm_map_open(s->fs, tsm_evict_path(s, f, TAIL), &tail, err);
@@ -71,11 +72,11 @@ static int compare_twins(struct tsm_evict_shard *s, struct tsm_evict_name *f, st
         bool sound = tsm_tail_get_head(tail.data, tail.size, &t);
         bool as_large = whole.size > 0 && t.object.size == whole.size;
         if (as_large && t.object.digest == tsm_map_digest(&whole))
-            f->twin = TSM_TWIN_SAME;
+            *twin = TSM_TWIN_SAME;
         else if (sound && as_large && tsm_file_has_damage(s->fs, path))
-            f->twin = TSM_TWIN_DAMAGED;
+            *twin = TSM_TWIN_DAMAGED;
         else
-            f->twin = TSM_TWIN_STRANGER;
+            *twin = TSM_TWIN_STRANGER;
     }
     tsm_map_close(&tail);
     tsm_map_close(&whole);
@@ -83,9 +84,9 @@ static int compare_twins(struct tsm_evict_shard *s, struct tsm_evict_name *f, st
 }
 
 /* Whether the name has a whole file that is no copy of an evicted one. */
-static bool has_own_file(const struct tsm_evict_name *f)
+static bool has_own_file(const struct tsm_evict_shard *s, size_t i)
 {
-    return f->whole && (!f->tail || f->twin == TSM_TWIN_STRANGER);
+    return s->names[i].whole && (!s->names[i].tail || s->twins[i] == TSM_TWIN_STRANGER);
 }
 
 /* ---- the files that influxd has added -------------------------------------------------------- */
@@ -116,12 +117,12 @@ static bool blocks_overlap(const struct tsm_reader *whole, const struct tsm_read
 }
 
 /* TSM_ECORRUPT: an answer may depend on whether f is older than the tails above it. */
-static int check_order_is_moot(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
+static int check_order_is_moot(struct tsm_evict_shard *s, const struct tsm_data_file *f,
                                struct tsm_err *err)
 {
     struct tsm_reader *whole;
-    int rc = tsm_reader_open_bare(s->fs, tsm_evict_path(s, f, ".tsm"), &whole, err);
-    for (const struct tsm_evict_name *t = f + 1; rc == TSM_OK && t <= s->last_tail; t++) {
+    int rc = tsm_reader_open_bare(s->fs, f->path, &whole, err);
+    for (const struct tsm_data_file *t = f + 1; rc == TSM_OK && t <= s->last_tail; t++) {
         struct tsm_reader *tail = NULL;
         if (t->tail)
             rc = tsm_reader_open_bare(s->fs, tsm_evict_path(s, t, TAIL), &tail, err);
@@ -159,10 +160,10 @@ static int find_added(struct tsm_evict_shard *s, struct findings *found, struct 
     int rc = tsm_evict_read_note(s, &note, &noted, err);
     size_t mark = noted ? s->n : find_mark(s), least = mark < s->n ? mark : 0;
     for (size_t i = found->first; rc == TSM_OK && i-- > least;) {
-        const struct tsm_evict_name *f = &s->names[i];
-        if (!has_own_file(f))
+        const struct tsm_data_file *f = &s->names[i];
+        if (!has_own_file(s, i))
             continue;
-        const char *path = tsm_evict_path(s, f, ".tsm");
+        const char *path = f->path;
         bool sealed = false;
         rc = stat_of(s, path, &st, err);
         if (rc == TSM_OK)
@@ -178,7 +179,7 @@ static int find_added(struct tsm_evict_shard *s, struct findings *found, struct 
     return rc;
 }
 
-static int refuse_mixed(const struct tsm_evict_name *f, struct tsm_err *err)
+static int refuse_mixed(const struct tsm_data_file *f, struct tsm_err *err)
 {
     return tsm_err_set(err, TSM_ECORRUPT,
                        "%s.tombstone: belongs to an evicted file and to one of influxd; run "
@@ -192,16 +193,16 @@ static int examine(struct tsm_evict_shard *s, struct findings *found, struct tsm
     int rc = TSM_OK;
     *found = (struct findings){.first = s->n};
     for (size_t i = s->n; rc == TSM_OK && i-- > 0;) {
-        struct tsm_evict_name *f = &s->names[i];
+        const struct tsm_data_file *f = &s->names[i];
         struct tsm_buf deletes = {0};
         if (f->whole && f->tail)
-            rc = compare_twins(s, f, err);
-        found->twins |= f->twin != TSM_TWIN_NONE;
-        if (f->twin == TSM_TWIN_STRANGER)
+            rc = compare_twins(s, f, &s->twins[i], err);
+        found->twins |= s->twins[i] != TSM_TWIN_NONE;
+        if (s->twins[i] == TSM_TWIN_STRANGER)
             found->first = i;
         bool sealed = true;
-        if (f->twin == TSM_TWIN_STRANGER && f->tombstones && !f->deletes && !s->has_note)
-            rc = is_sealed(s->fs, tsm_evict_path(s, f, ".tsm"), &sealed, err);
+        if (s->twins[i] == TSM_TWIN_STRANGER && f->tombstones && !f->deletes && !s->has_note)
+            rc = is_sealed(s->fs, f->path, &sealed, err);
         if (!sealed)
             found->mixed = f;
         if (rc == TSM_OK && !f->tombstones)
@@ -213,12 +214,12 @@ static int examine(struct tsm_evict_shard *s, struct findings *found, struct tsm
     return rc == TSM_OK && s->last_tail && s->has_fields ? find_added(s, found, err) : rc;
 }
 
-int tsm_evict_list(const struct tsm_fs *fs, const char *shard_dir, struct tsm_names *out,
-                   struct tsm_err *err)
+int tsm_evict_list(const struct tsm_fs *fs, const char *shard_dir, enum tsm_list_mode mode,
+                   struct tsm_shard_listing *out, struct tsm_err *err)
 {
     struct tsm_evict_shard s;
     struct findings found;
-    int rc = tsm_fs_list(fs, shard_dir, out, err);
+    int rc = tsm_inventory_list(fs, shard_dir, mode, out, err);
     if (rc != TSM_OK)
         return rc;
     tsm_evict_shard_init(&s, fs, shard_dir, out);
@@ -236,8 +237,15 @@ int tsm_evict_list(const struct tsm_fs *fs, const char *shard_dir, struct tsm_na
                          "repair brings them back",
                          found.bare->stem);
     tsm_evict_shard_release(&s);
-    tsm_tail_fold(out);
     return rc == TSM_ENOTFOUND ? TSM_OK : rc; /* whoever changes a shard has settled it before */
+}
+
+int tsm_evict_check(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err)
+{
+    struct tsm_shard_listing l;
+    int rc = tsm_evict_list(fs, shard_dir, TSM_LIST_UNCHECKED, &l, err);
+    tsm_shard_listing_release(&l);
+    return rc;
 }
 
 /* ---- tombstones ------------------------------------------------------------------------------ */
@@ -249,12 +257,12 @@ static bool begins_with(const struct tsm_buf *b, const struct tsm_buf *start)
 
 /* Takes the tail's deletes out of the tombstone file that a stranger has shared with it. influxd
  * appends its own. Without a note, all count as the tail's: they must not hit newer points. */
-static int drop_deletes_of_tail(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
+static int drop_deletes_of_tail(struct tsm_evict_shard *s, const struct tsm_data_file *f,
                                 struct tsm_buf *bytes, struct tsm_err *err)
 {
     struct tsm_buf noted = {0};
     bool sealed = false;
-    int rc = is_sealed(s->fs, tsm_evict_path(s, f, ".tsm"), &sealed, err);
+    int rc = is_sealed(s->fs, f->path, &sealed, err);
     if (rc != TSM_OK || sealed) /* not influxd's: it may be a repaired copy of the evicted file */
         return rc;
     rc = tsm_evict_read_deletes(s, f, &noted, err);
@@ -300,7 +308,7 @@ static int unite_deletes(struct tsm_inventory_edit *edit, const struct tsm_buf *
     return rc == TSM_ECORRUPT ? TSM_OK : rc;
 }
 
-static int restore_deletes(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
+static int restore_deletes(struct tsm_evict_shard *s, const struct tsm_data_file *f,
                            struct tsm_err *err)
 {
     struct tsm_buf noted = {0}, now = {0};
@@ -314,7 +322,8 @@ static int restore_deletes(struct tsm_evict_shard *s, const struct tsm_evict_nam
         rc = f->tombstones ? unite_deletes(&edit, &noted, err) : tsm_inventory_announce(&edit, err);
         if (rc == TSM_OK && !f->tombstones)
             rc = tsm_fs_write_file(s->fs, path, tsm_buf_view(&noted), err);
-        rc = tsm_inventory_record(&edit, rc, err);
+        if (edit.announced)
+            rc = tsm_inventory_record(&edit, rc, err);
     }
     tsm_buf_release(&now);
     tsm_buf_release(&noted);
@@ -323,20 +332,20 @@ static int restore_deletes(struct tsm_evict_shard *s, const struct tsm_evict_nam
 
 /* ---- settling -------------------------------------------------------------------------------- */
 
-static int rename_file(struct tsm_evict_shard *s, const struct tsm_evict_name *f, const char *to,
+static int rename_file(struct tsm_evict_shard *s, const struct tsm_data_file *f, const char *to,
                        struct tsm_err *err)
 {
-    return tsm_inventory_rename_file(s->fs, "adoption", tsm_evict_path(s, f, ".tsm"), to, err);
+    return tsm_inventory_rename_file(s->fs, "adoption", f->path, to, err);
 }
 
 /* The tombstones are under the new name before the file is. */
-static int raise_file(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
-                      uint32_t generation, struct tsm_err *err)
+static int raise_file(struct tsm_evict_shard *s, const struct tsm_data_file *f, uint32_t generation,
+                      struct tsm_err *err)
 {
     char text[TSM_NAME_MAX];
     struct tsm_buf bytes = {0};
     tsm_file_name_format(text, (struct tsm_file_name){generation, f->name.level}, "");
-    struct tsm_evict_name to = {.stem = tsm_arena_printf(&s->arena, "%s/%s", s->dir, text)};
+    struct tsm_data_file to = {.stem = tsm_arena_printf(&s->arena, "%s/%s", s->dir, text)};
     const char *beside = tsm_evict_path(s, f, ".tombstone");
     int rc = f->tombstones ? tsm_tombstones_bytes(s->fs, beside, &bytes, err) : TSM_OK;
     if (rc == TSM_OK && f->tombstones && f->tail)
@@ -359,22 +368,22 @@ static int raise_files(struct tsm_evict_shard *s, size_t first, struct tsm_err *
     if (generation < TSM_FIRST_LATE_GENERATION)
         generation = TSM_FIRST_LATE_GENERATION - 1;
     for (size_t i = first; i < s->n; i++)
-        generation += has_own_file(&s->names[i]);
+        generation += has_own_file(s, i);
     if (generation > LAST_GENERATION)
         return tsm_err_set(err, TSM_ELIMIT, "%s: no generation is left for a file", s->dir);
     int rc = TSM_OK;
     for (size_t i = s->n; rc == TSM_OK && i-- > first;)
-        if (has_own_file(&s->names[i]))
+        if (has_own_file(s, i))
             rc = raise_file(s, &s->names[i], (uint32_t)generation--, err);
     return rc;
 }
 
-static int part_twins(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
-                      struct tsm_err *err)
+static int part_twins(struct tsm_evict_shard *s, size_t i, struct tsm_err *err)
 {
-    if (f->twin == TSM_TWIN_DAMAGED)
+    const struct tsm_data_file *f = &s->names[i];
+    if (s->twins[i] == TSM_TWIN_DAMAGED)
         return rename_file(s, f, tsm_evict_path(s, f, ".tsm.copy.bad"), err);
-    if (f->twin != TSM_TWIN_SAME)
+    if (s->twins[i] != TSM_TWIN_SAME)
         return TSM_OK;
     int rc = tsm_fs_sync_dir(s->fs, s->dir, err); /* a killed fetch may not have got that far */
     return rc == TSM_OK ? tsm_inventory_remove_file(s->fs, "fetch", tsm_evict_path(s, f, TAIL), err)
@@ -403,7 +412,7 @@ static int settle(struct tsm_evict_shard *s, bool *undone, struct tsm_err *err)
     for (size_t i = visited ? find_mark(s) : s->n; i < s->n && rc == TSM_OK; i++)
         rc = tsm_fs_remove(s->fs, tsm_evict_path(s, &s->names[i], ADDED), err);
     for (size_t i = 0; i < s->n && rc == TSM_OK; i++)
-        rc = part_twins(s, &s->names[i], err);
+        rc = part_twins(s, i, err);
     return rc == TSM_OK ? tsm_evict_note(s->fs, s->dir, err) : rc;
 }
 
@@ -449,7 +458,7 @@ int tsm_evict_repair(const struct tsm_fs *fs, const char *shard_dir, const char 
     struct tsm_shard_lock lock = {0};
     struct findings found = {0};
     bool due = false;
-    if (!tsm_evict_may_concern(fs, shard_dir))
+    if (!tsm_inventory_may_have_tails(fs, shard_dir))
         return TSM_OK;
     int rc = tsm_evict_shard_list(&s, fs, shard_dir, err);
     if (rc == TSM_OK)

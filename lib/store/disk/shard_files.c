@@ -1,13 +1,12 @@
 /* store/disk/shard_files.c: the TSM files of a shard as its writer sees them. */
 #include "store/disk/shard_files.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
-#include "store/inventory/inventory.h"
+#include "store/inventory/listing.h"
 #include "base/banned.h"
 
 /* A file that vanishes between listing and opening was compacted away: then the listing is made
@@ -19,13 +18,6 @@ char *tsm_shard_files_path(const struct tsm_shard_files *s, struct tsm_file_name
     char text[TSM_NAME_MAX];
     tsm_file_name_format(text, name, ".tsm");
     return tsm_path_join(s->dir, text);
-}
-
-static int compare(struct tsm_file_name a, struct tsm_file_name b)
-{
-    if (a.generation != b.generation)
-        return a.generation < b.generation ? -1 : 1;
-    return (a.level > b.level) - (a.level < b.level);
 }
 
 static void take_generation(struct tsm_shard_files *s, uint32_t generation)
@@ -40,7 +32,7 @@ void tsm_shard_files_add(struct tsm_shard_files *s, struct tsm_file_name name, i
 {
     TSM_GROW(s->files, s->n + 1, s->cap);
     size_t at = s->n++;
-    for (; at > 0 && compare(s->files[at - 1].name, name) > 0; at--)
+    for (; at > 0 && tsm_file_name_compare(s->files[at - 1].name, name) > 0; at--)
         s->files[at] = s->files[at - 1];
     s->files[at] = (struct tsm_covered_file){
         .name = name,
@@ -62,18 +54,7 @@ static void forget(struct tsm_covered_file *f)
 
 static bool known(const struct tsm_shard_files *s, struct tsm_file_name name)
 {
-    size_t from = 0, to = s->n;
-    while (from < to) {
-        size_t middle = from + (to - from) / 2;
-        int c = compare(s->files[middle].name, name);
-        if (c == 0)
-            return true;
-        if (c < 0)
-            from = middle + 1;
-        else
-            to = middle;
-    }
-    return false;
+    return tsm_file_name_find(s->files, s->n, sizeof *s->files, name) < s->n;
 }
 
 /* Opens a file that is new to us. TSM_ENOTFOUND: it is gone. */
@@ -119,19 +100,13 @@ static int look_at(const struct tsm_fs *fs, struct tsm_shard_files *s, struct ts
     return TSM_OK;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-/* Drops what is no longer in names (sorted). */
-static void drop_vanished(struct tsm_shard_files *s, const struct tsm_names *names)
+/* Drops what is no longer in the listing. */
+static void drop_vanished(struct tsm_shard_files *s, const struct tsm_shard_listing *l)
 {
     size_t kept = 0;
     for (size_t i = 0; i < s->n; i++) {
-        char text[TSM_NAME_MAX], *key = text;
-        tsm_file_name_format(text, s->files[i].name, ".tsm");
-        if (names->n && bsearch(&key, names->names, names->n, sizeof *names->names, compare_names))
+        const struct tsm_data_file *f = tsm_shard_listing_find(l, s->files[i].name);
+        if (f && f->canonical)
             s->files[kept++] = s->files[i];
         else
             forget(&s->files[i]);
@@ -139,97 +114,50 @@ static void drop_vanished(struct tsm_shard_files *s, const struct tsm_names *nam
     s->n = kept;
 }
 
-/* A TSM file's name, written as InfluxDB and tsmkit write it. */
-static bool parse_name(const char *text, struct tsm_file_name *name)
-{
-    char again[TSM_NAME_MAX];
-    if (!tsm_file_name_parse(tsm_str_of(text), ".tsm", name))
-        return false;
-    tsm_file_name_format(again, *name, ".tsm");
-    return strcmp(text, again) == 0;
-}
-
-static int list_files(const struct tsm_fs *fs, struct tsm_shard_files *s, tsm_shard_file_fn *each,
-                      tsm_shard_damage_fn *damage, void *ctx, struct tsm_err *err)
-{
-    for (int listing = 0; listing < MAX_LISTINGS; listing++) {
-        struct tsm_names names;
-        int rc = tsm_evict_list(fs, s->dir, &names, err);
-        if (rc == TSM_ENOTFOUND) {
-            drop_vanished(s, &names);
-            return TSM_OK;
-        }
-        if (rc == TSM_OK)
-            drop_vanished(s, &names);
-        bool gone = false;
-        for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
-            struct tsm_file_name name;
-            if (parse_name(names.names[i], &name) && !known(s, name))
-                rc = look_at(fs, s, name, each, damage, ctx, err);
-            /* What a killed delete has left of a file would delete from the next one of that
-             * name. */
-            else if (tsm_file_name_parse(tsm_str_of(names.names[i]), ".tombstone", &name))
-                take_generation(s, name.generation);
-            /* A compaction removes its inputs in this order: each new start could miss one. */
-            gone |= rc == TSM_ENOTFOUND;
-            rc = rc == TSM_ENOTFOUND ? TSM_OK : rc;
-        }
-        tsm_names_release(&names);
-        if (rc != TSM_OK || !gone)
-            return rc;
-    }
-    if (err)
-        err->code = TSM_EIO; /* and its message says which; a link to nothing, most likely */
-    return TSM_EIO;
-}
-
 /* A missing file keeps its name, and may have the newest values of any key. */
-static int heed_inventory(const struct tsm_fs *fs, struct tsm_shard_files *s, struct tsm_err *err)
+static void heed_inventory(struct tsm_shard_files *s, const struct tsm_inventory *v)
 {
-    struct tsm_inventory v;
-    int rc = tsm_inventory_check(fs, s->dir, &v, err);
-    for (size_t i = 0; i < v.n; i++) {
-        const char *text = v.files[i].name;
+    for (size_t i = 0; i < v->n; i++) {
+        const char *text = v->files[i].name;
         struct tsm_file_name name;
-        if (v.files[i].state == TSM_LISTED_INTACT || tsm_inventory_is_tombstone(text) ||
+        if (v->files[i].state == TSM_LISTED_INTACT || tsm_inventory_is_tombstone(text) ||
             !tsm_file_name_parse(tsm_str_of(text), strchr(text, '.'), &name))
             continue;
         take_generation(s, name.generation);
-        s->damaged |= v.files[i].state == TSM_LISTED_MISSING;
+        s->damaged |= v->files[i].state == TSM_LISTED_MISSING;
     }
-    tsm_inventory_release(&v);
-    return rc;
 }
 
 int tsm_shard_files_refresh(const struct tsm_fs *fs, struct tsm_shard_files *s,
                             tsm_shard_file_fn *each, tsm_shard_damage_fn *damage, void *ctx,
                             struct tsm_err *err)
 {
-    int rc = heed_inventory(fs, s, err);
-    return rc == TSM_OK ? list_files(fs, s, each, damage, ctx, err) : rc;
-}
-
-/* Unfinished flushes. What a compactor is writing has a higher level. */
-static int remove_unfinished(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
-{
-    struct tsm_names names;
-    int rc = tsm_fs_list(fs, dir, &names, err);
-    if (rc != TSM_OK)
-        return rc == TSM_ENOTFOUND ? TSM_OK : rc;
-    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
-        struct tsm_file_name name;
-        struct tsm_str text = tsm_str_of(names.names[i]);
-        if (!tsm_file_name_parse(text, ".tsm.tmp", &name) &&
-            !tsm_file_name_parse(text, ".tsm.index.tmp", &name))
-            continue;
-        if (name.level != 1)
-            continue;
-        char *path = tsm_path_join(dir, names.names[i]);
-        rc = tsm_fs_remove(fs, path, err);
-        tsm_free(path);
+    for (int listing = 0; listing < MAX_LISTINGS; listing++) {
+        struct tsm_shard_listing l;
+        int rc = tsm_evict_list(fs, s->dir, TSM_LIST_CHECKED, &l, err);
+        rc = rc == TSM_ENOTFOUND ? TSM_OK : rc;
+        heed_inventory(s, &l.inventory);
+        if (rc == TSM_OK)
+            drop_vanished(s, &l);
+        /* What a killed delete has left of a file would delete from the next one of that name. */
+        for (size_t i = 0; i < l.nstems && rc == TSM_OK; i++)
+            if (l.stems[i].tombstones)
+                take_generation(s, l.stems[i].name.generation);
+        bool gone = false;
+        for (size_t i = 0; i < l.n && rc == TSM_OK; i++) {
+            if (l.files[i].canonical && !known(s, l.files[i].name))
+                rc = look_at(fs, s, l.files[i].name, each, damage, ctx, err);
+            /* A compaction removes its inputs in this order: each new start could miss one. */
+            gone |= rc == TSM_ENOTFOUND;
+            rc = rc == TSM_ENOTFOUND ? TSM_OK : rc;
+        }
+        tsm_shard_listing_release(&l);
+        if (rc != TSM_OK || !gone)
+            return rc;
     }
-    tsm_names_release(&names);
-    return rc;
+    if (err)
+        err->code = TSM_EIO; /* and its message says which; a link to nothing, most likely */
+    return TSM_EIO;
 }
 
 int tsm_shard_files_open(const struct tsm_fs *fs, const char *dir, tsm_shard_file_fn *each,
@@ -241,7 +169,11 @@ int tsm_shard_files_open(const struct tsm_fs *fs, const char *dir, tsm_shard_fil
         .next_ordered = 1,
         .next_late = TSM_FIRST_LATE_GENERATION,
     };
-    int rc = remove_unfinished(fs, dir, err);
+    struct tsm_shard_listing l;
+    int rc = tsm_inventory_list(fs, dir, TSM_LIST_UNCHECKED, &l, err);
+    if (rc == TSM_OK || rc == TSM_ENOTFOUND)
+        rc = tsm_inventory_remove_leftovers(&l, TSM_LEFT_BY_FLUSH, &l.inventory, err);
+    tsm_shard_listing_release(&l);
     if (rc == TSM_OK)
         rc = tsm_shard_files_refresh(fs, s, each, damage, ctx, err);
     if (rc != TSM_OK)

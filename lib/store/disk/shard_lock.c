@@ -12,15 +12,10 @@ char *tsm_path_shard_lock(const char *shard_dir)
     return tsm_path_join(shard_dir, "lock");
 }
 
-char *tsm_path_delete_lock(const char *shard_dir)
-{
-    return tsm_path_join(shard_dir, "delete.lock");
-}
-
 int tsm_delete_lock_take(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
                          struct tsm_lock *l, struct tsm_err *err)
 {
-    return tsm_inventory_lock(fs, shard_dir, holder, l, err);
+    return tsm_inventory_lock(fs, shard_dir, holder, TSM_DELETE_LOCK_MS, l, err);
 }
 
 int tsm_shard_lock_take(const struct tsm_fs *fs, const char *shard_dir, const char *holder,

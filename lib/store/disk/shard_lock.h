@@ -18,9 +18,8 @@
 
 enum { TSM_DELETE_LOCK_MS = 60000 }; /* longer than any delete, and any replacing of files, takes */
 
-/* Paths (tsm_free). */
+/* The path of `lock` (tsm_free). */
 char *tsm_path_shard_lock(const char *shard_dir);
-char *tsm_path_delete_lock(const char *shard_dir);
 
 struct tsm_shard_lock {
     struct tsm_lock files, deletes;

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "base/sort.h"
 #include "format/influx_wal.h"
 #include "format/series_key.h"
 #include "format/tsm_file.h"
@@ -13,9 +12,8 @@
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/engine/delete_file.h"
-#include "store/compact/file_set.h"
 #include "store/disk/influx_index.h"
-#include "store/inventory/inventory.h"
+#include "store/inventory/listing.h"
 #include "store/disk/log.h"
 #include "store/inventory/overwritten.h"
 #include "store/disk/shard_lock.h"
@@ -28,39 +26,6 @@ enum {
 };
 
 /* ---- files ----------------------------------------------------------------------------------- */
-
-struct listed {
-    struct tsm_file_name name;
-    const char *text;
-};
-
-static int by_name(const void *a, const void *b)
-{
-    return tsm_file_name_compare(((const struct listed *)a)->name,
-                                 ((const struct listed *)b)->name);
-}
-
-/* Tombstones whose file is gone: a killed delete or compaction left them, and a later file may get
- * the name. */
-static int remove_orphans(const struct tsm_delete *d, const struct tsm_names *names,
-                          const struct tsm_inventory *v, struct tsm_err *err)
-{
-    struct tsm_file_name name;
-    bool any = false;
-    for (size_t i = 0; i < names->n; i++) {
-        struct tsm_str text = tsm_str_of(names->names[i]);
-        if (!tsm_file_name_parse(text, ".tombstone.tmp", &name) &&
-            (!tsm_is_orphan_tombstone(names, i) || tsm_inventory_find(v, names->names[i])))
-            continue;
-        char *path = tsm_path_join(d->dir, names->names[i]);
-        int rc = tsm_fs_remove(d->fs, path, err);
-        tsm_free(path);
-        if (rc != TSM_OK)
-            return rc;
-        any = true;
-    }
-    return any ? tsm_fs_sync_dir(d->fs, d->dir, err) : TSM_OK;
-}
 
 /* What is prepared for the files, in their order. */
 struct steps {
@@ -81,24 +46,14 @@ static void release_steps(const struct tsm_delete *d, struct steps *s)
 }
 
 /* Calls visit for the path of each TSM file, the oldest first. */
-static int each_file(const struct tsm_delete *d, const struct tsm_names *names,
+static int each_file(const struct tsm_delete *d, const struct tsm_shard_listing *l,
                      int (*visit)(void *ctx, const char *path, struct tsm_err *err), void *ctx,
                      struct tsm_err *err)
 {
-    struct listed *files = tsm_calloc(names->n, sizeof *files);
-    size_t n = 0;
     int rc = TSM_OK;
-    for (size_t i = 0; i < names->n; i++)
-        if (tsm_file_name_parse(tsm_str_of(names->names[i]), ".tsm", &files[n].name) &&
-            (!d->only || tsm_str_starts(tsm_str_of(d->only), tsm_str_of(names->names[i]))))
-            files[n++].text = names->names[i];
-    tsm_sort(files, n, sizeof *files, by_name);
-    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
-        char *path = tsm_path_join(d->dir, files[i].text);
-        rc = visit(ctx, path, err);
-        tsm_free(path);
-    }
-    tsm_free(files);
+    for (size_t i = 0; i < l->n && rc == TSM_OK; i++)
+        if (!d->only || tsm_str_starts(tsm_str_of(d->only), tsm_str_of(l->files[i].text)))
+            rc = visit(ctx, l->files[i].path, err);
     return rc;
 }
 
@@ -231,24 +186,23 @@ static int list_file(void *files, const char *path, struct tsm_err *err)
 /* The caller holds the lock of deletes. Writers may go on. */
 static int prepare_files(struct tsm_delete *d, struct steps *steps, bool alone, struct tsm_err *err)
 {
-    struct tsm_names names;
+    struct tsm_shard_listing l;
     struct preparing p = {d, steps, alone, 0, {.locked = steps->locked}};
-    int rc = tsm_tail_list(d->fs, d->dir, &names, err);
-    if (rc != TSM_OK)
-        return rc == TSM_ENOTFOUND ? TSM_OK : rc;
-    rc = remove_orphans(d, &names, &steps->inventory, err);
+    int rc = tsm_inventory_list(d->fs, d->dir, TSM_LIST_UNCHECKED, &l, err);
+    if (rc == TSM_OK || rc == TSM_ENOTFOUND)
+        rc = tsm_inventory_remove_leftovers(&l, TSM_LEFT_BY_DELETE, &steps->inventory, err);
     /* Otherwise a merge may have an input that is not among these. */
     bool complete = steps->locked || (d->fenced && !d->only && !steps->inventory.damaged);
     if (rc == TSM_OK && complete && !d->leaves_gaps)
-        rc = each_file(d, &names, list_file, &p.all, err);
+        rc = each_file(d, &l, list_file, &p.all, err);
     if (rc == TSM_OK)
-        rc = each_file(d, &names, prepare_file, &p, err);
+        rc = each_file(d, &l, prepare_file, &p, err);
     for (size_t i = 0; i < p.all.n; i++) {
         tsm_free(p.all.items[i].path);
         tsm_reader_close(p.all.items[i].r);
     }
     tsm_free(p.all.items);
-    tsm_names_release(&names);
+    tsm_shard_listing_release(&l);
     return rc;
 }
 
@@ -256,13 +210,13 @@ static int prepare_files(struct tsm_delete *d, struct steps *steps, bool alone, 
  * since the steps were prepared get their tombstones here. */
 static int commit_files(struct tsm_delete *d, struct steps *steps, bool alone, struct tsm_err *err)
 {
-    struct tsm_names names;
+    struct tsm_shard_listing l;
     struct preparing p = {d, steps, alone, 0, {0}};
-    int rc = tsm_tail_list(d->fs, d->dir, &names, err);
-    if (rc != TSM_OK)
-        return rc == TSM_ENOTFOUND ? TSM_ESTOP : rc;
-    rc = each_file(d, &names, commit_file, &p, err);
-    tsm_names_release(&names);
+    int rc = tsm_inventory_list(d->fs, d->dir, TSM_LIST_UNCHECKED, &l, err);
+    rc = rc == TSM_ENOTFOUND ? TSM_ESTOP : rc;
+    if (rc == TSM_OK)
+        rc = each_file(d, &l, commit_file, &p, err);
+    tsm_shard_listing_release(&l);
     return rc == TSM_OK ? commit_steps(&p, steps->n, err) : rc;
 }
 

@@ -264,15 +264,13 @@ static int repair_file(struct tsm_repair *r, const char *path, struct tsm_err *e
 /* Only a shard that readers refuse is changed. */
 static int settle_folder(struct tsm_repair *r, const char *dir, struct tsm_err *err)
 {
-    struct tsm_names l;
     struct tsm_repaired what = {
         .path = dir,
         .cause = "influxd has run beside evicted files",
         .lost_tmin = INT64_MAX,
         .lost_tmax = INT64_MIN,
     };
-    int rc = tsm_evict_list(r->fs, dir, &l, err);
-    tsm_names_release(&l);
+    int rc = tsm_evict_check(r->fs, dir, err);
     if (rc != TSM_ECORRUPT)
         return rc;
     struct tsm_err failure;

@@ -175,7 +175,7 @@ int tsm_repair_tsm(struct tsm_repair *r, const char *path, bool act, bool *damag
         rc = tsm_repair_move(r, path, &aside, err);
     if (rc == TSM_OK && !r->dry_run && !s.nkeys)
         rc = move_tombstones(r, path, err);
-    rc = tsm_inventory_record(&edit, rc, err);
+    rc = edit.announced ? tsm_inventory_record(&edit, rc, err) : rc;
     what.kept_as = aside;
     if (rc == TSM_OK)
         rc = tsm_repair_tell(r, &what, err);
@@ -338,7 +338,7 @@ int tsm_repair_tombstone(struct tsm_repair *r, const char *path, bool act, bool 
     } else if (!r->dry_run && (rc = tsm_inventory_announce(&edit, err)) == TSM_OK) {
         rc = tsm_repair_move(r, path, &aside, err);
     }
-    rc = tsm_inventory_record(&edit, rc, err);
+    rc = edit.announced ? tsm_inventory_record(&edit, rc, err) : rc;
     what.kept_as = aside;
     if (rc == TSM_OK)
         rc = tsm_repair_tell(r, &what, err);

@@ -280,14 +280,12 @@ static int verify_other(struct tsm_verify *v, const struct tsm_names *l, const c
 static int verify_evicted(struct tsm_verify *v, const char *dir, const struct file_set *s,
                           const struct owner *o, struct tsm_err *err)
 {
-    struct tsm_names l;
     struct tsm_shard *shard = NULL;
     struct tsm_err failure;
     bool any = false;
     for (size_t i = 0; i < s->nfiles; i++)
         any |= s->files[i]->away != NULL;
-    int r = tsm_evict_list(v->fs, dir, &l, &failure);
-    tsm_names_release(&l);
+    int r = tsm_evict_check(v->fs, dir, &failure);
     if (r == TSM_OK && any && s->nfailures == 0)
         r = tsm_shard_open(v->fs, dir, o->wal, NULL, &shard, &failure);
     tsm_shard_close(shard);

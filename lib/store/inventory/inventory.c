@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/base64.h"
 #include "base/num.h"
 #include "format/tail.h"
@@ -63,12 +64,17 @@ const char *tsm_inventory_sibling(struct tsm_inventory *v, const char *name, con
     return tsm_arena_printf(&v->arena, "%.*s%s", (int)strcspn(name, "."), name, ending);
 }
 
+const char *tsm_inventory_separator(const char *folder)
+{
+    return *folder && folder[strlen(folder) - 1] != '/' ? "/" : "";
+}
+
 const char *tsm_inventory_path(struct tsm_inventory *v, const char *name)
 {
     return tsm_arena_printf(&v->arena, "%s/%s", v->folder, name);
 }
 
-static bool are_siblings(const char *a, const char *b)
+bool tsm_inventory_are_siblings(const char *a, const char *b)
 {
     return strncmp(a, b, strcspn(a, ".") + 1) == 0;
 }
@@ -97,7 +103,7 @@ static struct tsm_listed_file *find_sibling(const struct tsm_inventory *v, const
                                             bool tombstone)
 {
     for (size_t i = place_of(v, name, strcspn(name, ".") + 1);
-         i < v->n && are_siblings(name, v->files[i].name); i++)
+         i < v->n && tsm_inventory_are_siblings(name, v->files[i].name); i++)
         if (tsm_inventory_is_tombstone(v->files[i].name) == tombstone)
             return &v->files[i];
     return NULL;
@@ -125,7 +131,7 @@ const struct tsm_pending_file *tsm_inventory_pending(const struct tsm_inventory 
 bool tsm_inventory_has_missed(const struct tsm_inventory *v, const char *name)
 {
     for (size_t i = 0; i < v->nmissed; i++)
-        if (are_siblings(name, v->missed[i].name))
+        if (tsm_inventory_are_siblings(name, v->missed[i].name))
             return true;
     return false;
 }
@@ -155,6 +161,8 @@ static void list_file(struct tsm_inventory *v, const struct tsm_listed_file *f)
         memmove(v->files + at + 1, v->files + at, (v->n++ - at) * sizeof *v->files);
     }
     v->files[at] = *f;
+    TSM_ASSERT(at == 0 || strcmp(v->files[at - 1].name, f->name) < 0);
+    TSM_ASSERT(at + 1 == v->n || strcmp(f->name, v->files[at + 1].name) < 0);
 }
 
 static void take_out(struct tsm_inventory *v, struct tsm_listed_file *f)
@@ -167,7 +175,7 @@ static void forget_missed(struct tsm_inventory *v, const char *name)
 {
     size_t kept = 0;
     for (size_t i = 0; i < v->nmissed; i++)
-        if (!are_siblings(name, v->missed[i].name))
+        if (!tsm_inventory_are_siblings(name, v->missed[i].name))
             v->missed[kept++] = v->missed[i];
     v->nmissed = kept;
 }

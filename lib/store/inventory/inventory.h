@@ -160,7 +160,8 @@ struct tsm_inventory_edit {
     size_t n;
     /* If not NULL, `source` is the temporary file that will be renamed to the only path. */
     const char *source;
-    bool lossy; /* True if the edit accepts a loss of points. */
+    bool lossy;     /* True if the edit accepts a loss of points. */
+    bool announced; /* True between tsm_inventory_announce() and tsm_inventory_record(). */
     /* The remaining members are private. */
     struct tsm_inventory inventory;
     struct tsm_listed_file content;
@@ -220,7 +221,7 @@ int tsm_inventory_sync(const struct tsm_inventory *v, bool is_new, struct tsm_er
 /* Takes delete.lock on behalf of store/disk/shard_lock.c. Then records the outcome of interrupted
  * edits, and adopts what other programs have changed. */
 int tsm_inventory_lock(const struct tsm_fs *fs, const char *folder, const char *holder,
-                       struct tsm_lock *lock, struct tsm_err *err);
+                       unsigned milliseconds, struct tsm_lock *lock, struct tsm_err *err);
 /* Records interrupted edits and external changes, taking delete.lock only if needed, and creates a
  * missing inventory. warn(), which may be NULL, is called once for each vanished file. */
 int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const char *holder,

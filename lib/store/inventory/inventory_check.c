@@ -7,7 +7,6 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "format/tsm_reader.h"
-#include "store/disk/data_dir.h"
 #include "base/banned.h"
 
 enum { TRIES = 100 };
@@ -80,18 +79,19 @@ static enum tsm_listed_state check_file(struct tsm_inventory *v, const struct ts
 
 /* Tombstones without a data file delete nothing, so they do not count. A folder that cannot be
  * listed fails its readers by itself. */
-static void find_unlisted(struct tsm_inventory *v)
+static void find_unlisted(struct tsm_inventory *v, const struct tsm_names *entries)
 {
     struct tsm_names names = {0};
     const char *data = "";
-    if (tsm_fs_list(v->fs, v->folder, &names, NULL) != TSM_OK)
+    if (!entries && tsm_fs_list(v->fs, v->folder, &names, NULL) != TSM_OK)
         return;
-    for (size_t i = names.n; i-- > 0;) {
-        const char *name = names.names[i];
+    entries = entries ? entries : &names;
+    for (size_t i = entries->n; i-- > 0;) {
+        const char *name = entries->names[i];
         if (!tsm_inventory_is_name(name))
             continue;
         data = tsm_inventory_is_tombstone(name) ? data : name;
-        if (strncmp(name, data, strcspn(name, ".") + 1) == 0 && !tsm_inventory_find(v, name) &&
+        if (tsm_inventory_are_siblings(name, data) && !tsm_inventory_find(v, name) &&
             !tsm_inventory_pending(v, name))
             tsm_name_list_add(&v->unlisted, tsm_arena_str(&v->arena, tsm_str_of(name)).p);
     }
@@ -111,12 +111,13 @@ static bool can_be_opened(const struct tsm_inventory *v, const char *name)
 {
     struct tsm_tombstones t = {0};
     struct tsm_reader *r = NULL;
-    char *path = tsm_path_join(v->folder, name);
+    struct tsm_arena arena = {0};
+    const char *path = tsm_arena_printf(&arena, "%s/%s", v->folder, name);
     int rc = tsm_inventory_is_tombstone(name) ? tsm_tombstones_read(v->fs, path, &t, NULL)
                                               : tsm_reader_open_bare(v->fs, path, &r, NULL);
     tsm_tombstones_release(&t);
     tsm_reader_close(r);
-    tsm_free(path);
+    tsm_arena_release(&arena);
     return rc == TSM_OK;
 }
 
@@ -265,7 +266,7 @@ static void read_touched(struct tsm_inventory *v, int64_t edited)
 }
 
 /* Returns whether anything differs. */
-static bool compare(struct tsm_inventory *v, bool external)
+static bool compare(struct tsm_inventory *v, const struct tsm_names *entries, bool external)
 {
     int64_t newest = INT64_MIN, edited = time_of(v->fs, v->path);
     for (size_t i = 0; i < v->n; i++) {
@@ -275,7 +276,8 @@ static bool compare(struct tsm_inventory *v, bool external)
             f->state = TSM_LISTED_INTACT;
     }
     count_damaged(v);
-    find_unlisted(v);
+    /* The successor of a missing file may have appeared after the entries were listed. */
+    find_unlisted(v, v->damaged ? NULL : entries);
     bool differs = external || v->damaged || v->unlisted.n || newest > edited;
     v->replicated = differs && tsm_inventory_is_replicated(v->fs, v->dir);
     if (v->replicated && newest > edited)
@@ -301,7 +303,7 @@ int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool ext
 {
     for (int i = 0; i < TRIES; i++) {
         int rc = tsm_inventory_load(fs, folder, v, err);
-        if (rc != TSM_OK || !v->id || !compare(v, external) || is_current(v))
+        if (rc != TSM_OK || !v->id || !compare(v, NULL, external) || is_current(v))
             return rc;
         tsm_inventory_release(v);
     }
@@ -353,7 +355,7 @@ static void put_forgotten(struct tsm_inventory *then, struct tsm_inventory *v,
                           struct tsm_str journal, struct tsm_buf *items)
 {
     count_damaged(then);
-    find_unlisted(then);
+    find_unlisted(then, NULL);
     bool external = tsm_inventory_has_external_change(v);
     for (size_t i = then->n; i-- > 0;) { /* a data file before its tombstones */
         struct tsm_listed_file *f = &then->files[i];
@@ -449,21 +451,35 @@ static bool is_plainly_complete(struct tsm_inventory *v)
     return is;
 }
 
+int tsm_inventory_check_loaded(struct tsm_inventory *v, const char *folder,
+                               const struct tsm_names *entries, struct tsm_err *err)
+{
+    const struct tsm_fs *fs = v->fs;
+    if (is_plainly_complete(v) || !compare(v, entries, false) || is_current(v))
+        return TSM_OK;
+    tsm_inventory_release(v);
+    return tsm_inventory_check(fs, folder, v, err);
+}
+
+struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_inventory *v, int rc,
+                                                 struct tsm_err *err)
+{
+    if (rc == TSM_OK)
+        rc = tsm_inventory_complete(v, err);
+    if (rc == TSM_OK && v->lossy && tsm_inventory_is_replicated(v->fs, v->dir))
+        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: " TSM_INVENTORY_LOSSY, v->folder);
+    return (struct tsm_inventory_verdict){v->id, v->version,
+                                          rc == TSM_OK ? NULL : tsm_strdup(err->msg)};
+}
+
 static struct tsm_inventory_verdict verify_once(const struct tsm_fs *fs, const char *folder)
 {
     struct tsm_inventory v;
     struct tsm_err err;
     int rc = tsm_inventory_load(fs, folder, &v, &err);
-    if (rc == TSM_OK && !is_plainly_complete(&v)) {
-        tsm_inventory_release(&v);
-        rc = tsm_inventory_check(fs, folder, &v, &err);
-    }
     if (rc == TSM_OK)
-        rc = tsm_inventory_complete(&v, &err);
-    if (rc == TSM_OK && v.lossy && tsm_inventory_is_replicated(fs, v.dir))
-        rc = tsm_err_set(&err, TSM_ECORRUPT, "%s: " TSM_INVENTORY_LOSSY, folder);
-    struct tsm_inventory_verdict verdict = {v.id, v.version,
-                                            rc == TSM_OK ? NULL : tsm_strdup(err.msg)};
+        rc = tsm_inventory_check_loaded(&v, folder, NULL, &err);
+    struct tsm_inventory_verdict verdict = tsm_inventory_judge(&v, rc, &err);
     tsm_inventory_release(&v);
     return verdict;
 }

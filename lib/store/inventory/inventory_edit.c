@@ -2,8 +2,8 @@
 #include "store/inventory/inventory_impl.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/base64.h"
-#include "store/disk/shard_lock.h"
 #include "base/banned.h"
 
 enum { SHORT_JOURNAL = 8192 };
@@ -93,6 +93,9 @@ int tsm_inventory_announce(struct tsm_inventory_edit *e, struct tsm_err *err)
 {
     struct tsm_inventory *v = &e->inventory;
     struct tsm_buf items = {0};
+    TSM_ASSERT(!e->source || e->n == 1);
+    TSM_ASSERT(!strpbrk(e->reason, " \n"));
+    e->announced = true;
     if (!is_up_to_date(v))
         tsm_inventory_release(v);
     int rc = e->n && !v->id ? open_around(e->fs, e->paths[0], v, err) : TSM_OK;
@@ -102,6 +105,7 @@ int tsm_inventory_announce(struct tsm_inventory_edit *e, struct tsm_err *err)
         rc = tsm_inventory_measure(e->fs, e->source, &e->content, err);
     for (size_t i = 0; i < e->n; i++) {
         const char *name = name_of(e->paths[i]), *beside = companion(e, name);
+        TSM_ASSERT(strncmp(e->paths[i], e->paths[0], (size_t)(name - e->paths[i])) == 0);
         tsm_inventory_put_pending(&items, e->verb, name);
         if (beside)
             tsm_inventory_put_pending(&items, e->verb, beside);
@@ -122,6 +126,8 @@ static int record(struct tsm_inventory_edit *e, int rc, struct tsm_err *err)
 {
     struct tsm_inventory *v = &e->inventory;
     struct tsm_buf items = {0};
+    TSM_ASSERT(e->announced || rc != TSM_OK);
+    e->announced = false;
     for (size_t i = 0; i < e->n && v->id && rc == TSM_OK; i++) {
         const char *name = e->content.name = name_of(e->paths[i]), *beside = companion(e, name);
         if (e->verb == TSM_INVENTORY_REMOVE)
@@ -355,13 +361,14 @@ static int recover_locked(const struct tsm_fs *fs, const char *folder, bool exte
     return rc;
 }
 
-static int take_lock(const struct tsm_fs *fs, const char *folder, const char *holder,
-                     unsigned milliseconds, struct tsm_lock *lock, struct tsm_err *err)
+int tsm_inventory_lock(const struct tsm_fs *fs, const char *folder, const char *holder,
+                       unsigned milliseconds, struct tsm_lock *lock, struct tsm_err *err)
 {
     struct tsm_inventory v;
-    char *path = tsm_path_delete_lock(folder);
     *lock = (struct tsm_lock){0};
     int rc = tsm_inventory_load(fs, folder, &v, err);
+    const char *path = tsm_arena_printf(&v.arena, "%s%sdelete.lock", folder,
+                                        tsm_inventory_separator(folder));
     bool external = tsm_inventory_has_external_change(&v) &&
                     !tsm_inventory_is_replicated(fs, v.dir);
     /* A program that has reached the folder by another path counts as an older release. */
@@ -373,15 +380,8 @@ static int take_lock(const struct tsm_fs *fs, const char *folder, const char *ho
         rc = TSM_OK; /* a drop or a backup needs no room, and an edit fails by itself */
     if (rc != TSM_OK)
         tsm_lock_release(lock);
-    tsm_free(path);
     tsm_inventory_release(&v);
     return rc;
-}
-
-int tsm_inventory_lock(const struct tsm_fs *fs, const char *folder, const char *holder,
-                       struct tsm_lock *lock, struct tsm_err *err)
-{
-    return take_lock(fs, folder, holder, TSM_DELETE_LOCK_MS, lock, err);
 }
 
 /* ---- upkeep ---------------------------------------------------------------------------------- */
@@ -445,10 +445,10 @@ int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const cha
                      v.path));
         rc = tsm_inventory_begin(&v, err);
         if (rc == TSM_OK && v.traces[TSM_TRACE_LOCK])
-            rc = take_lock(fs, folder, holder, 0, &lock, err);
+            rc = tsm_inventory_lock(fs, folder, holder, 0, &lock, err);
     } else if (rc == TSM_OK && tsm_inventory_needs_recovery(&v)) {
         tsm_inventory_release(&v);
-        rc = take_lock(fs, folder, holder, 0, &lock, err);
+        rc = tsm_inventory_lock(fs, folder, holder, 0, &lock, err);
         if (rc == TSM_OK)
             rc = tsm_inventory_load(fs, folder, &v, err);
         if (rc == TSM_OK)
@@ -469,7 +469,7 @@ int tsm_inventory_record_digest(struct tsm_inventory *v, const struct tsm_listed
     struct tsm_lock lock = {0};
     int rc = tsm_inventory_measure(v->fs, tsm_inventory_path(v, f->name), &read, err);
     if (rc == TSM_OK)
-        rc = take_lock(v->fs, v->folder, holder, 0, &lock, err);
+        rc = tsm_inventory_lock(v->fs, v->folder, holder, 0, &lock, err);
     if (rc == TSM_OK)
         rc = tsm_inventory_load(v->fs, v->folder, &now, err);
     const struct tsm_listed_file *same = tsm_inventory_find(&now, f->name);
@@ -501,7 +501,7 @@ int tsm_inventory_shorten(const struct tsm_fs *fs, const char *folder, struct ts
     tsm_inventory_release(&v);
     if (!due)
         return rc;
-    rc = take_lock(fs, folder, "a flush", 0, &lock, err);
+    rc = tsm_inventory_lock(fs, folder, "a flush", 0, &lock, err);
     if (rc == TSM_OK)
         rc = tsm_inventory_load(fs, folder, &v, err);
     if (rc == TSM_OK && v.id)

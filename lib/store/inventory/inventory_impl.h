@@ -9,6 +9,10 @@
 
 /* ---- inventory.c: the state ---- */
 
+/* Returns the slash to put between `folder` and a name, or "" if none is needed. */
+const char *tsm_inventory_separator(const char *folder);
+/* Returns true if the names are equal up to their extensions. */
+bool tsm_inventory_are_siblings(const char *a, const char *b);
 /* Returns `name` with its extension replaced by `ending`, allocated in v->arena. */
 const char *tsm_inventory_sibling(struct tsm_inventory *v, const char *name, const char *ending);
 const struct tsm_pending_file *tsm_inventory_pending(const struct tsm_inventory *v,
@@ -61,5 +65,12 @@ bool tsm_inventory_is_valid_file(const struct tsm_fs *fs, const char *path);
  * on the shard, so the digests of all files are compared. */
 int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool external,
                            struct tsm_inventory *v, struct tsm_err *err);
+/* Finds the damage in v, which was loaded from `folder`. It may leave unlisted files unadopted.
+ * `entries` is NULL, or has the folder's names as listed after v was loaded. */
+int tsm_inventory_check_loaded(struct tsm_inventory *v, const char *folder,
+                               const struct tsm_names *entries, struct tsm_err *err);
+/* Returns the verdict on v, whose check has returned rc and err. */
+struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_inventory *v, int rc,
+                                                 struct tsm_err *err);
 
 #endif

@@ -17,13 +17,11 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
-#include "store/disk/data_dir.h"
 #include "store/disk/reached.h"
 #include "sys/unshare.h"
 #include "base/banned.h"
 
 enum { CHECKSUM = 16, JOURNAL_MOST = INT32_MAX };
-#define REPLICATED "raft/replicated"
 
 /* Takes the last component off a path of *n bytes. */
 static struct tsm_str cut_last(const char *path, size_t *n)
@@ -328,9 +326,16 @@ int tsm_inventory_change_id(struct tsm_inventory *v, struct tsm_err *err)
 
 /* ---- the mark of a member -------------------------------------------------------------------- */
 
+static char *marker_path(const char *dir)
+{
+    struct tsm_buf path = {0};
+    tsm_buf_printf(&path, "%s%sraft/replicated", dir, tsm_inventory_separator(dir));
+    return tsm_buf_detach(&path, NULL);
+}
+
 bool tsm_inventory_is_replicated(const struct tsm_fs *fs, const char *dir)
 {
-    char *path = tsm_path_join(dir, REPLICATED);
+    char *path = marker_path(dir);
     bool is = tsm_fs_exists(fs, path);
     tsm_free(path);
     return is;
@@ -341,7 +346,7 @@ int tsm_inventory_set_replicated(const struct tsm_fs *fs, const char *dir, bool 
 {
     struct tsm_fs_stat st;
     bool was;
-    char *path = tsm_path_join(dir, REPLICATED);
+    char *path = marker_path(dir);
     int rc = tsm_fs_look(fs, path, &st, &was, err);
     if (rc == TSM_OK && is != was)
         rc = is ? tsm_fs_write_file(fs, path, TSM_STR(""), err) : tsm_fs_remove(fs, path, err);

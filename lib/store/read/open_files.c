@@ -10,19 +10,15 @@
 #include <stdatomic.h>
 
 #include "base/alloc.h"
-#include "base/sort.h"
 #include "format/dense_kept.h"
 #include "format/tombstone.h"
 
-#include "store/disk/data_dir.h"
-#include "store/disk/evict.h"
 #include "store/inventory/stamp.h"
 #include "store/read/file_series.h"
+#include "store/read/opener.h"
 #include "store/read/shard_keys.h"
 #include "sys/map_budget.h"
 #include "base/banned.h"
-
-enum { MAX_LISTINGS = 10 }; /* when compactions keep taking files away */
 
 /* What a file was when it was opened. */
 struct state {
@@ -75,17 +71,11 @@ void tsm_open_files_close(struct tsm_open_files *o)
 
 /* ---- listing ---- */
 
-struct listed {
-    struct tsm_file_name name;
-    const char *text;
-    uint64_t edit;
+struct opening {
+    const struct tsm_fs *fs;
+    const struct tsm_open_files *old;
+    struct tsm_open_files *now;
 };
-
-static int by_name(const void *a, const void *b)
-{
-    return tsm_file_name_compare(((const struct listed *)a)->name,
-                                 ((const struct listed *)b)->name);
-}
 
 static int stamp_data(const struct tsm_fs *fs, const char *path, struct tsm_file_stamp *stamp)
 {
@@ -148,22 +138,21 @@ static struct tsm_open_file *find_file(const struct tsm_open_files *old, struct 
     return NULL;
 }
 
-static int open_file(const struct tsm_fs *fs, const char *path, const struct listed *l,
-                     const struct tsm_open_files *old, struct tsm_open_file **out,
-                     struct tsm_err *err)
+static int open_file(void *opening, const struct tsm_data_file *l, size_t at, struct tsm_err *err)
 {
+    const struct opening *o = opening;
     struct state state = {.edit = l->edit};
-    int rc = look_at(fs, path, &state, err);
+    int rc = look_at(o->fs, l->path, &state, err);
     if (rc != TSM_OK)
         return rc;
-    struct tsm_open_file *f = find_file(old, l->name);
+    struct tsm_open_file *f = find_file(o->old, l->name);
     if (f && is_same(&f->state, &state) && !had_read_error(f)) {
         atomic_fetch_add(&f->shares, 1);
-        *out = f;
+        o->now->opened[at] = f;
         return TSM_OK;
     }
     struct tsm_reader *r = NULL;
-    rc = tsm_reader_open_unread(fs, path, &r, err);
+    rc = tsm_reader_open_unread(o->fs, l->path, &r, err);
     if (rc != TSM_OK && rc != TSM_ECORRUPT)
         return rc;
     f = tsm_calloc(1, sizeof *f);
@@ -173,56 +162,8 @@ static int open_file(const struct tsm_fs *fs, const char *path, const struct lis
     f->reader = r;
     f->periods = tsm_series_periods_new();
     f->fault = r ? NULL : tsm_strdup(err->msg);
-    *out = f;
-    return r ? tsm_map_may_keep(&r->map, path, err) : TSM_OK;
-}
-
-/* A journal that cannot be read lists nothing here. The verdict reports it. */
-static void find_edits(const struct tsm_fs *fs, const char *dir, struct listed *files, size_t n)
-{
-    struct tsm_inventory v;
-    (void)tsm_inventory_load(fs, dir, &v, NULL);
-    for (size_t i = 0; i < n; i++) {
-        const struct tsm_listed_file *f = tsm_inventory_data_file(&v, files[i].text);
-        files[i].edit = f ? v.id + f->version + f->digest : 0;
-    }
-    tsm_inventory_release(&v);
-}
-
-/* Lists the folder and opens its files, the newest first, as a delete works the other way: who sees
- * it in a file sees it in all older ones too. TSM_ENOTFOUND with *vanished: a file was gone before
- * it could be opened. */
-static int open_listed(const struct tsm_fs *fs, const char *dir, const struct tsm_open_files *old,
-                       struct tsm_open_files *o, bool *vanished, struct tsm_err *err)
-{
-    struct tsm_names names;
-    struct tsm_fs_stat st;
-    *vanished = false;
-    o->stamp = tsm_shard_stamp(fs, dir);
-    int e = fs->stat(fs->ctx, dir, &st);
-    if (e == 0 && !st.is_dir)
-        return tsm_err_set(err, TSM_ECORRUPT, "%s: not a directory", dir);
-    int rc = tsm_evict_list(fs, dir, &names, err);
-    if (rc != TSM_OK) {
-        tsm_names_release(&names);
-        return rc;
-    }
-    struct listed *files = tsm_calloc(names.n, sizeof *files);
-    for (size_t i = 0; i < names.n; i++)
-        if (tsm_file_name_parse(tsm_str_of(names.names[i]), ".tsm", &files[o->nopened].name))
-            files[o->nopened++].text = names.names[i];
-    tsm_sort(files, o->nopened, sizeof *files, by_name);
-    find_edits(fs, dir, files, o->nopened);
-    o->opened = tsm_calloc(o->nopened, sizeof(struct tsm_open_file *));
-    for (size_t i = o->nopened; i-- > 0 && rc == TSM_OK;) {
-        char *path = tsm_path_join(dir, files[i].text);
-        rc = open_file(fs, path, &files[i], old, &o->opened[i], err);
-        *vanished = rc == TSM_ENOTFOUND;
-        tsm_free(path);
-    }
-    tsm_free(files);
-    tsm_names_release(&names);
-    return rc;
+    o->now->opened[at] = f;
+    return r ? tsm_map_may_keep(&r->map, l->path, err) : TSM_OK;
 }
 
 static struct tsm_open_files *new_files(void)
@@ -233,29 +174,13 @@ static struct tsm_open_files *new_files(void)
     return o;
 }
 
-static int open_folder(const struct tsm_fs *fs, const char *dir, const struct tsm_open_files *old,
-                       struct tsm_open_files **out, struct tsm_err *err)
+static void begin_files(void *opening, size_t n)
 {
-    bool vanished = true;
-    int rc = TSM_OK;
-    for (int i = 0; vanished && i < MAX_LISTINGS; i++) {
-        *out = new_files();
-        rc = open_listed(fs, dir, old, *out, &vanished, err);
-        if (rc == TSM_ENOTFOUND && !vanished) {
-            (*out)->missing = true;
-            rc = TSM_OK;
-        }
-        if (rc == TSM_OK) {
-            (*out)->inventory = tsm_inventory_verdict_of(fs, dir);
-            return TSM_OK;
-        }
-        tsm_open_files_close(*out);
-        *out = NULL;
-    }
-    /* a link to nothing: not to be taken for a folder that is not there */
-    if (vanished)
-        rc = err->code = TSM_EIO;
-    return rc;
+    struct opening *o = opening;
+    tsm_open_files_close(o->now);
+    o->now = new_files();
+    o->now->opened = tsm_calloc(n, sizeof(struct tsm_open_file *));
+    o->now->nopened = n;
 }
 
 static bool same_files(const struct tsm_open_files *a, const struct tsm_open_files *b)
@@ -358,13 +283,19 @@ int tsm_open_files_open(const struct tsm_fs *fs, const char *dir, const struct t
     struct tsm_err local;
     if (!err)
         err = &local;
-    int rc = open_folder(fs, dir, old, now, err);
-    if (rc != TSM_OK)
-        return rc;
-    if (old && same_files(old, *now)) {
+    struct opening o = {.fs = fs, .old = old};
+    struct tsm_opener opener = {.begin = begin_files, .open = open_file, .ctx = &o};
+    uint64_t stamp = tsm_shard_stamp(fs, dir);
+    int rc = tsm_opener_run(&opener, fs, dir, err);
+    *now = o.now;
+    o.now->stamp = stamp;
+    o.now->inventory = opener.verdict;
+    o.now->missing = rc == TSM_ENOTFOUND;
+    rc = o.now->missing ? TSM_OK : rc;
+    if (rc != TSM_OK || (old && same_files(old, *now))) {
         tsm_open_files_close(*now);
         *now = NULL;
-        return TSM_OK;
+        return rc;
     }
     take_readers(*now);
     atomic_store(&(*now)->unread, true);

@@ -4,16 +4,12 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "base/sort.h"
 #include "store/disk/log.h"
 #include "store/read/measurement.h"
+#include "store/read/opener.h"
 #include "store/read/shard_keys.h"
-#include "store/disk/evict.h"
-#include "store/inventory/inventory.h"
 #include "sys/map_budget.h"
 #include "base/banned.h"
-
-enum { MAX_LISTINGS = 10 }; /* when compactions keep taking files away */
 
 static struct tsm_shard *new_shard(const struct tsm_damage *damage, bool unread)
 {
@@ -32,8 +28,6 @@ static void close_files(struct tsm_shard *s)
     for (size_t i = 0; i < s->nfiles; i++)
         tsm_reader_close(s->files[i]);
     tsm_free(s->files);
-    s->files = NULL;
-    s->nfiles = 0;
 }
 
 void tsm_shard_close(struct tsm_shard *s)
@@ -59,90 +53,38 @@ int tsm_shard_check(const struct tsm_shard *s, int rc, struct tsm_err *err)
     return rc;
 }
 
-/* Opens one more file behind the others; a damaged one may be left out. *indexes: the bytes of
- * their indexes. */
-static int add_file(struct tsm_shard *s, const struct tsm_fs *fs, const char *path,
-                    uint64_t *indexes, struct tsm_err *err)
+struct opening {
+    struct tsm_shard *s;
+    const struct tsm_fs *fs;
+    uint64_t indexes; /* the bytes of the open files' indexes */
+};
+
+static void begin_files(void *opening, size_t n)
 {
+    struct opening *o = opening;
+    close_files(o->s);
+    o->s->files = tsm_calloc(n, sizeof(struct tsm_reader *));
+    o->s->nfiles = n;
+    o->indexes = 0;
+}
+
+/* A damaged file may be left out. Then its place stays NULL until finish(). */
+static int add_file(void *opening, const struct tsm_data_file *f, size_t at, struct tsm_err *err)
+{
+    struct opening *o = opening;
+    struct tsm_shard *s = o->s;
     struct tsm_reader *r;
-    int rc = s->unread ? tsm_reader_open_unread(fs, path, &r, err)
-                       : tsm_reader_open(fs, path, &r, err);
+    int rc = s->unread ? tsm_reader_open_unread(o->fs, f->path, &r, err)
+                       : tsm_reader_open(o->fs, f->path, &r, err);
     if (rc == TSM_ECORRUPT)
         return tsm_damage_pass(s->damage, err);
     if (rc != TSM_OK)
         return rc;
-    s->files[s->nfiles++] = r;
-    *indexes += r->index_size;
-    if (*indexes > TSM_INDEXES_KEPT && !r->seen) /* they have been checked from end to end */
+    s->files[at] = r;
+    o->indexes += r->index_size;
+    if (o->indexes > TSM_INDEXES_KEPT && !r->seen) /* they have been checked from end to end */
         tsm_reader_forget(r, 0, r->nkeys, false);
-    return tsm_map_may_keep(&r->map, path, err);
-}
-
-struct listed {
-    struct tsm_file_name name;
-    const char *text;
-};
-
-static int by_name(const void *a, const void *b)
-{
-    const struct listed *x = a, *y = b;
-    if (x->name.generation != y->name.generation)
-        return x->name.generation < y->name.generation ? -1 : 1;
-    return (x->name.level > y->name.level) - (x->name.level < y->name.level);
-}
-
-/* Lists the folder and opens its files, the newest first, as a delete works the other way: who sees
- * it in a file sees it in all older ones too, and no value that had been overwritten comes back.
- * TSM_ENOTFOUND with *vanished: a file was gone before it could be opened. */
-static int open_listed(struct tsm_shard *s, const struct tsm_fs *fs, const char *dir,
-                       bool *vanished, struct tsm_err *err)
-{
-    struct tsm_names names;
-    *vanished = false;
-    int rc = tsm_evict_list(fs, dir, &names, err);
-    if (rc == TSM_ECORRUPT && names.n)
-        rc = tsm_damage_pass(s->damage, err);
-    if (rc) {
-        tsm_names_release(&names);
-        return rc;
-    }
-    struct listed *files = tsm_calloc(names.n, sizeof *files);
-    size_t n = 0;
-    for (size_t i = 0; i < names.n; i++)
-        if (tsm_file_name_parse(tsm_str_of(names.names[i]), ".tsm", &files[n].name))
-            files[n++].text = names.names[i];
-    tsm_sort(files, n, sizeof *files, by_name);
-    s->files = tsm_calloc(n, sizeof(struct tsm_reader *));
-    uint64_t indexes = 0;
-    for (size_t i = n; i-- > 0 && rc == TSM_OK;) {
-        struct tsm_buf path = {0};
-        tsm_buf_printf(&path, "%s/%s", dir, files[i].text);
-        rc = add_file(s, fs, tsm_buf_cstr(&path), &indexes, err);
-        *vanished = rc == TSM_ENOTFOUND;
-        tsm_buf_release(&path);
-    }
-    for (size_t i = 0; i < s->nfiles / 2; i++) {
-        struct tsm_reader *r = s->files[i];
-        s->files[i] = s->files[s->nfiles - 1 - i];
-        s->files[s->nfiles - 1 - i] = r;
-    }
-    tsm_free(files);
-    tsm_names_release(&names);
-    return rc;
-}
-
-static int open_folder(struct tsm_shard *s, const struct tsm_fs *fs, const char *dir,
-                       struct tsm_err *err)
-{
-    bool vanished;
-    for (int i = 0; i < MAX_LISTINGS; i++) {
-        int rc = open_listed(s, fs, dir, &vanished, err);
-        if (!vanished)
-            return rc;
-        close_files(s);
-    }
-    err->code = TSM_EIO; /* a link to nothing: not to be taken for a folder that is not there */
-    return TSM_EIO;
+    return tsm_map_may_keep(&r->map, f->path, err);
 }
 
 /* The number that a shard's folder has as its name; 0 for another name. */
@@ -164,6 +106,11 @@ static uint64_t id_of_path(const char *path)
 
 static int finish(struct tsm_shard *s, int rc, struct tsm_shard **out, struct tsm_err *err)
 {
+    size_t n = 0;
+    for (size_t i = 0; i < s->nfiles; i++)
+        if (s->files[i])
+            s->files[n++] = s->files[i];
+    s->nfiles = n;
     s->unread = s->unread && s->nfiles > 0 && !s->log;
     for (size_t i = 0; i < s->nfiles; i++)
         s->unread = s->unread && s->files[i]->indexed;
@@ -177,17 +124,6 @@ static int finish(struct tsm_shard *s, int rc, struct tsm_shard **out, struct ts
     return rc;
 }
 
-static int check_complete(const struct tsm_fs *fs, const char *path,
-                          const struct tsm_damage *damage, int rc, struct tsm_err *err)
-{
-    if (!damage || !damage->incomplete || (rc != TSM_OK && rc != TSM_ENOTFOUND))
-        return rc;
-    char *lack = tsm_inventory_verdict_of(fs, path).lack;
-    int told = lack ? damage->incomplete(damage->ctx, lack, err) : TSM_OK;
-    tsm_free(lack);
-    return told == TSM_OK ? rc : told;
-}
-
 static int open_shard(const struct tsm_fs *fs, const char *path, const char *wal_path,
                       const struct tsm_damage *damage, bool unread, struct tsm_shard **out,
                       struct tsm_err *err)
@@ -199,16 +135,20 @@ static int open_shard(const struct tsm_fs *fs, const char *path, const char *wal
     s->id = id_of_path(path);
     int log = wal_path ? tsm_log_read(fs, wal_path, damage, &s->log, err) : TSM_ENOTFOUND;
     int rc = log == TSM_ENOTFOUND ? TSM_OK : log;
-    struct tsm_fs_stat st;
-    if (rc == TSM_OK && fs->stat(fs->ctx, path, &st) == 0 && !st.is_dir) {
-        tsm_err_set(err, TSM_ECORRUPT, "%s: not a directory", path);
-        rc = tsm_damage_pass(damage, err);
-    } else if (rc == TSM_OK) {
-        rc = open_folder(s, fs, path, err);
-        if (rc == TSM_ENOTFOUND && log == TSM_OK) /* all was still in the log when that was read */
-            rc = TSM_OK;
+    struct opening o = {.s = s, .fs = fs};
+    bool checked = damage && damage->incomplete;
+    struct tsm_opener opener = {
+        .damage = damage, .unchecked = !checked, .begin = begin_files, .open = add_file, .ctx = &o};
+    if (rc == TSM_OK)
+        rc = tsm_opener_run(&opener, fs, path, err);
+    if (rc == TSM_ENOTFOUND && log == TSM_OK) /* all was still in the log when that was read */
+        rc = TSM_OK;
+    if (checked && opener.verdict.lack && (rc == TSM_OK || rc == TSM_ENOTFOUND)) {
+        int told = damage->incomplete(damage->ctx, opener.verdict.lack, err);
+        rc = told == TSM_OK ? rc : told;
     }
-    return finish(s, check_complete(fs, path, damage, rc, err), out, err);
+    tsm_free(opener.verdict.lack);
+    return finish(s, rc, out, err);
 }
 
 int tsm_shard_open(const struct tsm_fs *fs, const char *path, const char *wal_path,
@@ -233,10 +173,10 @@ static int open_files(const struct tsm_fs *fs, char *const *paths, size_t n,
         err = &local;
     struct tsm_shard *s = new_shard(damage, unread);
     int rc = TSM_OK;
-    s->files = tsm_calloc(n, sizeof(struct tsm_reader *));
-    uint64_t indexes = 0;
+    struct opening o = {.s = s, .fs = fs};
+    begin_files(&o, n);
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
-        rc = add_file(s, fs, paths[i], &indexes, err);
+        rc = add_file(&o, &(struct tsm_data_file){.path = paths[i]}, i, err);
     return finish(s, rc, out, err);
 }
 

@@ -13,7 +13,7 @@
 #include "meta/meta_db.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/folder_names.h"
-#include "store/inventory/inventory.h"
+#include "store/inventory/listing.h"
 #include "store/disk/misplaced.h"
 #include "base/banned.h"
 
@@ -310,15 +310,6 @@ static int add_data_dir(const struct tsm_fs *fs, const char *dir, struct tsm_str
 
 /* ---- other directories and files ------------------------------------------------------------- */
 
-static bool has_tsm(const struct tsm_names *l)
-{
-    struct tsm_file_name name;
-    for (size_t i = 0; i < l->n; i++)
-        if (tsm_file_name_parse(tsm_str_of(l->names[i]), ".tsm", &name))
-            return true;
-    return false;
-}
-
 static bool has_log(const struct tsm_names *l)
 {
     uint32_t id;
@@ -340,27 +331,25 @@ static bool lists_files(const struct tsm_fs *fs, const char *dir)
 static int add_tree(const struct tsm_fs *fs, const char *dir, unsigned depth, struct tsm_sources *s,
                     struct tsm_err *err)
 {
-    struct tsm_names l;
+    struct tsm_shard_listing l;
     if (depth == MAX_DEPTH)
         return tsm_err_set(err, TSM_ELIMIT, "%s: too many directories deep", dir);
-    int r = tsm_tail_list(fs, dir, &l, err);
-    if (r != TSM_OK)
-        return r;
-    if (has_tsm(&l) || has_log(&l) || lists_files(fs, dir)) {
+    int r = tsm_inventory_list(fs, dir, TSM_LIST_UNCHECKED, &l, err);
+    if (r == TSM_OK && (l.n || has_log(&l.entries) || lists_files(fs, dir))) {
         struct tsm_shard_source *source = add(s);
         source->path = keep(s, dir);
-        source->wal = has_log(&l) ? source->path : NULL;
+        source->wal = has_log(&l.entries) ? source->path : NULL;
     }
-    for (size_t i = 0; i < l.n && r == TSM_OK; i++) {
+    for (size_t i = 0; i < l.entries.n && r == TSM_OK; i++) {
         bool is = false;
-        char *path = tsm_path_join(dir, l.names[i]);
-        if (!tsm_data_is_foreign_in(fs, dir, l.names[i]))
+        char *path = tsm_path_join(dir, l.entries.names[i]);
+        if (!tsm_data_is_foreign_in(fs, dir, l.entries.names[i]))
             r = tsm_is_dir(fs, path, &is, err);
         if (r == TSM_OK && is)
             r = add_tree(fs, path, depth + 1, s, err);
         tsm_free(path);
     }
-    tsm_names_release(&l);
+    tsm_shard_listing_release(&l);
     return r;
 }
 

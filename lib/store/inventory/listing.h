@@ -1,0 +1,72 @@
+/*
+ * store/inventory/listing.h: a listing is an immutable, sorted list of a shard's files, like
+ * LevelDB's Version. Readers, writers and backups all learn from it which files a shard has.
+ */
+#ifndef TSM_STORE_LISTING_H
+#define TSM_STORE_LISTING_H
+
+#include "format/tsm_file.h"
+#include "store/inventory/inventory.h"
+
+/* These files accompany tails (store/disk/evict_impl.h). */
+#define TSM_EVICT_NOTE "evicted.note"
+#define TSM_EVICT_DELETES ".deletes"
+
+/* This struct describes the files whose names have one stem, such as 000000007-000000002. */
+struct tsm_data_file {
+    struct tsm_file_name name;
+    const char *stem; /* the path without an extension */
+    char *path;       /* STEM.tsm, by which a reader also opens a tail */
+    const char *text; /* the last component of `path` */
+    bool canonical;   /* True if the name is spelled as tsm_file_name_format() spells it. */
+    /* These say whether STEM.tsm, STEM.tsm.tail, STEM.tombstone and STEM.deletes exist. */
+    bool whole, tail, tombstones, deletes;
+    bool unfinished; /* True if a TSM writer's temporary file exists. */
+    uint64_t edit;   /* identifies the edit that recorded the file; 0 if none is known */
+};
+
+struct tsm_shard_listing {
+    const struct tsm_fs *fs;
+    const char *folder;
+    /* The data files, whole or evicted, ascend by generation and level: a later file wins. */
+    const struct tsm_data_file *files;
+    size_t n;
+    /* The stems are in the same order, and include those that have no data file. */
+    const struct tsm_data_file *stems;
+    size_t nstems;
+    struct tsm_names entries; /* all names in the folder, sorted by bytes */
+    bool evicted;             /* True if an entry belongs to an evicted file. */
+    /* The checked inventory has the damage of each file, and also names the missing files. */
+    struct tsm_inventory inventory;
+    struct tsm_inventory_verdict verdict;
+    struct tsm_arena arena;
+};
+
+enum tsm_list_mode {
+    TSM_LIST_UNCHECKED, /* The journal is not read, so `inventory` stays empty. */
+    TSM_LIST_CHECKED,   /* Damage shows in `inventory`. A check that cannot be made is an error. */
+    TSM_LIST_VERDICT,   /* Both damage and a check that cannot be made show in `verdict`. */
+};
+
+/* Lists a shard's folder, and checks it against the inventory as `mode` says. For a missing folder
+ * it returns TSM_ENOTFOUND, and l is empty but checked. Release l also after an error. */
+int tsm_inventory_list(const struct tsm_fs *fs, const char *folder, enum tsm_list_mode mode,
+                       struct tsm_shard_listing *l, struct tsm_err *err);
+void tsm_shard_listing_release(struct tsm_shard_listing *l);
+/* Returns the first data file with this generation and level, or NULL. */
+const struct tsm_data_file *tsm_shard_listing_find(const struct tsm_shard_listing *l,
+                                                   struct tsm_file_name name);
+/* Searches a sorted array of n structs of `size` bytes, whose first member is their file name.
+ * Returns the index of the first one with this name, or n. */
+size_t tsm_file_name_find(const void *items, size_t n, size_t size, struct tsm_file_name name);
+/* Returns false if the folder has no trace of an eviction. It costs half as much as a listing. */
+bool tsm_inventory_may_have_tails(const struct tsm_fs *fs, const char *folder);
+
+enum tsm_leftovers { TSM_LEFT_BY_FLUSH, TSM_LEFT_BY_COMPACTION, TSM_LEFT_BY_DELETE };
+
+/* Removes the temporary files and orphaned tombstone files that a killed operation of this kind has
+ * left, except for files that v lists. The caller's locks must exclude such an operation. */
+int tsm_inventory_remove_leftovers(const struct tsm_shard_listing *l, enum tsm_leftovers kind,
+                                   const struct tsm_inventory *v, struct tsm_err *err);
+
+#endif

@@ -1,0 +1,59 @@
+/*
+ * store/read/opener.c: opens a shard's files in an order that is safe beside other processes.
+ *
+ * A delete works from the oldest file to the newest, so the files are opened newest first. A reader
+ * that sees the delete in one file then sees it in all older ones, and no overwritten value comes
+ * back. A compaction installs its outputs before it removes its inputs. So if a file has vanished,
+ * the opener starts over with a new listing, which has the outputs.
+ */
+#include "store/read/opener.h"
+
+#include "base/alloc.h"
+#include "format/tombstone.h"
+#include "store/disk/evict.h"
+#include "base/banned.h"
+
+enum { MAX_LISTINGS = 10 };
+
+/* A tombstone file that is lost after the check causes no error when its data file is opened. */
+static bool has_lost_tombstones(const struct tsm_shard_listing *l)
+{
+    bool lost = false;
+    for (size_t i = 0; i < l->n && l->verdict.id && !l->verdict.lack && !lost; i++) {
+        char *path = l->files[i].tombstones ? tsm_tombstone_path(l->files[i].path) : NULL;
+        lost = path && !tsm_fs_exists(l->fs, path);
+        tsm_free(path);
+    }
+    return lost;
+}
+
+int tsm_opener_run(struct tsm_opener *o, const struct tsm_fs *fs, const char *dir,
+                   struct tsm_err *err)
+{
+    for (int attempt = 0; attempt < MAX_LISTINGS; attempt++) {
+        struct tsm_shard_listing l;
+        struct tsm_fs_stat st;
+        bool vanished = false;
+        int rc = tsm_evict_list(fs, dir, o->unchecked ? TSM_LIST_UNCHECKED : TSM_LIST_VERDICT, &l,
+                                err);
+        bool is_file = rc != TSM_OK && fs->stat(fs->ctx, dir, &st) == 0 && !st.is_dir;
+        if (is_file)
+            rc = tsm_err_set(err, TSM_ECORRUPT, "%s: not a directory", dir);
+        if (rc == TSM_ECORRUPT && (is_file || l.entries.n))
+            rc = tsm_damage_pass(o->damage, err);
+        o->begin(o->ctx, l.n);
+        for (size_t i = l.n; i-- > 0 && rc == TSM_OK;) {
+            rc = o->open(o->ctx, &l.files[i], i, err);
+            vanished = rc == TSM_ENOTFOUND;
+        }
+        if (!vanished) {
+            o->verdict = has_lost_tombstones(&l) ? tsm_inventory_verdict_of(fs, dir) : l.verdict;
+            l.verdict.lack = NULL;
+        }
+        tsm_shard_listing_release(&l);
+        if (!vanished)
+            return rc;
+    }
+    err->code = TSM_EIO; /* A dangling link must not be mistaken for a missing folder. */
+    return TSM_EIO;
+}
