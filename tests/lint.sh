@@ -167,11 +167,12 @@ layers() {
         function folder(path) {
             sub("/[^/]*$", "", path)
             if (path ~ "^(query/exec/|net/http/|cluster/(inventory|recovery|health|cardinality)$)") sub("/[^/]*$", "", path)
-            return path == "store/inventory" ? "store/disk" : path
+            return path
         }
         BEGIN {
             n = split("base sys pool raft net/http net/page codec format csv meta influxql " \
-                "store/memory store/disk store/read store/compact store/engine store/inspect backup " \
+                "store/memory store/inventory store/disk store/read store/compact " \
+                "store/engine store/inspect backup " \
                 "query/context query/expr query/plan query/exec query/show query/change query " \
                 "result net/api net/client net/objects net/backup proxy proxy/mirror net/inlet " \
                 "cluster/state cluster/transfer cluster/sharding cluster cluster/routes ship move edit cli", order, " ")
@@ -206,6 +207,21 @@ one_mechanism() {
         grep -vE '^lib/(net/(client|api|http)/|pool/|sys/liveness)' | none || return
     # These callbacks of a sink may be NULL.
     git grep -nE '(->|\.)(statement|series)_(begin|end)\(' -- 'lib/*.c' 'cmd/*.c' | none
+}
+
+# The inventory, verify and repair may list any folder. So may the layers that know no shards.
+listings() {
+    git grep -E '\b(tsm_(fs|tail)_list|(fd)?opendir|scandir|n?ftw|glob)\(|(fs|posix)(->|\.)list\b' \
+        -- 'lib/*.c' 'cmd/*.c' ':!lib/'{sys,pool,raft,proxy,store/inventory} \
+        ':!lib/store/inspect/'{verify,repair}'*' | awk -F'[: ]' '
+        NR == FNR { allowed[$1] = $2; next }
+        { calls[$1]++ }
+        END {
+            for (file in calls)
+                if (calls[file] != allowed[file] + 0) print file ": see tests/listings.txt"
+            for (file in allowed)
+                if (file != "#" && !(file in calls)) print file ": stale in tests/listings.txt"
+        }' tests/listings.txt - | none
 }
 
 # Two types of one name cannot meet in one file, and mislead a search.
@@ -292,6 +308,7 @@ check "tsc finds nothing in new JavaScript source" javascript_types
 check "includes run one way through the layers" layers
 check "calls between files run one way" no_circles
 check "threads, sleeps and metrics go through lib/base" one_mechanism
+check "a shard's files are listed by the inventory" listings
 check "no type name is defined twice" unique_types
 check "base/banned.h is included last" banned_last
 check "every C file opens with what it holds" opening_comment

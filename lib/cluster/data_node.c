@@ -35,7 +35,7 @@
 #include "store/disk/data_dir.h"
 #include "store/inventory/inventory.h"
 #include "store/disk/membership.h"
-#include "store/disk/reached.h"
+#include "store/inventory/reached.h"
 #include "base/banned.h"
 
 enum { DEFAULT_LOG_MB = 128 }; /* a start applies so much again in 2 to 4 seconds */

@@ -8,6 +8,8 @@
 
 #include "base/alloc.h"
 #include "store/disk/shard_files.h"
+#include "store/inventory/listing.h"
+#include "store/read/shard.h"
 #include "temp_dir.h"
 #include "base/banned.h"
 
@@ -39,9 +41,90 @@ static void test_inputs_vanish_one_by_one(void **state)
     tsm_shard_files_release(&files);
 }
 
+static void test_order_and_leftovers(void **state)
+{
+    enum { KEPT = TSM_LEFT_BY_DELETE + 1 };
+    static const struct {
+        const char *name;
+        int removed_by;
+    } entries[] = {
+        {"000000010-000000001.tsm", KEPT},
+        {"000000010-000000001.tsm.tail", KEPT},
+        {"9-1.tsm.tail", KEPT},
+        {"9-1.tombstone", KEPT},
+        {"8-1.tsm.bad", KEPT},
+        {"8-1.tombstone", KEPT},
+        {"other.tsm", KEPT},
+        {"other.tsm.tmp", KEPT},
+        {"7-1.tsm.tmp", TSM_LEFT_BY_FLUSH},
+        {"7-2.tsm.tmp", TSM_LEFT_BY_COMPACTION},
+        {"7-2.tombstone", TSM_LEFT_BY_COMPACTION},
+        {"9-1.tombstone.tmp", TSM_LEFT_BY_DELETE},
+    };
+    const size_t n = sizeof entries / sizeof *entries;
+    const struct tsm_fs *fs = &tsm_fs_posix;
+    (void)state;
+    for (size_t i = 0; i < n; i++)
+        assert_int_equal(tsm_fs_write_file(fs, in_temp(entries[i].name), TSM_STR(""), NULL),
+                         TSM_OK);
+    for (int kind = TSM_LEFT_BY_FLUSH; kind < KEPT; kind++) {
+        struct tsm_shard_listing l;
+        assert_int_equal(tsm_inventory_list(fs, temp_dir, TSM_LIST_CHECKED, &l, NULL), TSM_OK);
+        assert_int_equal(l.n, 2);
+        const struct tsm_data_file *older = &l.files[0], *newer = &l.files[1];
+        assert_string_equal(older->path, in_temp("9-1.tsm"));
+        assert_true(older->tail && older->tombstones && !older->whole && !older->canonical);
+        assert_true(newer->tail && !newer->tombstones && newer->whole && newer->canonical);
+        assert_ptr_equal(tsm_shard_listing_find(&l, newer->name), newer);
+        assert_null(tsm_shard_listing_find(&l, (struct tsm_file_name){8, 1}));
+        assert_int_equal(
+            tsm_inventory_remove_leftovers(&l, (enum tsm_leftovers)kind, &l.inventory, NULL),
+            TSM_OK);
+        for (size_t i = 0; i < n; i++)
+            assert_int_equal(tsm_fs_exists(fs, in_temp(entries[i].name)),
+                             entries[i].removed_by > kind);
+        tsm_shard_listing_release(&l);
+    }
+}
+
+#define SHARD "data/db/rp/1"
+
+/* The check reads the tombstone file first, so the reader no longer finds it. */
+static int open_tombstones_once(void *ctx, const char *path, int flags, mode_t mode)
+{
+    int fd = tsm_fs_posix.open(ctx, path, flags, mode);
+    if (strstr(path, ".tombstone"))
+        (void)unlink(path);
+    return fd;
+}
+
+static void test_tombstones_lost_after_the_check(void **state)
+{
+    const struct tsm_damage refuse = {.incomplete = tsm_damage_refuse};
+    struct tsm_fs fs = tsm_fs_posix;
+    struct tsm_shard *s;
+    struct tsm_err err;
+    (void)state;
+    assert_int_equal(tsm_fs_make_dirs(&fs, in_temp("meta"), NULL), TSM_OK);
+    assert_int_equal(tsm_fs_make_dirs(&fs, in_temp(SHARD), NULL), TSM_OK);
+    assert_int_equal(tsm_fs_link_or_copy(&fs, "tests/unit/golden/influxd-types.tsm",
+                                         in_temp(SHARD "/1-1.tsm"), NULL),
+                     TSM_OK);
+    assert_int_equal(
+        tsm_fs_write_file(&fs, in_temp(SHARD "/1-1.tombstone"), TSM_STR("key\n"), NULL), TSM_OK);
+    assert_int_equal(tsm_inventory_recover(&fs, in_temp(SHARD), "a test", NULL, NULL, NULL),
+                     TSM_OK);
+    fs.open = open_tombstones_once;
+    assert_int_equal(tsm_shard_open(&fs, in_temp(SHARD), NULL, &refuse, &s, &err), TSM_EQUERY);
+    assert_non_null(strstr(err.msg, "1-1.tombstone: the file is missing"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_order_and_leftovers, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_tombstones_lost_after_the_check, make_temp,
+                                        remove_temp),
         cmocka_unit_test_setup_teardown(test_inputs_vanish_one_by_one, make_temp, remove_temp)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

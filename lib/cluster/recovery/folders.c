@@ -14,7 +14,7 @@
 #include "raft/salvage.h"
 #include "store/disk/data_dir.h"
 #include "store/inventory/inventory.h"
-#include "store/disk/reached.h"
+#include "store/inventory/reached.h"
 #include "base/banned.h"
 
 #define STARTED "started"

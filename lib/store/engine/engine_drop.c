@@ -14,6 +14,7 @@
 #include "store/disk/folder_names.h"
 #include "store/disk/shard_lock.h"
 #include "store/engine/engine_fence.h"
+#include "store/inventory/listing.h"
 #include "base/banned.h"
 
 enum {
@@ -163,17 +164,17 @@ int tsm_engine_discard(struct tsm_engine *e, struct tsm_str db, struct tsm_str r
                        bool *had_files, struct tsm_err *err)
 {
     const struct tsm_engine_fence what = {.db = db, .keeps_links = true};
-    struct tsm_names names = {0};
+    struct tsm_shard_listing l;
     char *dir = tsm_path_shard(e->dir, db, rp, shard);
-    int rc = tsm_fs_list(e->fs, dir, &names, err);
-    *had_files = names.n != 0;
+    int rc = tsm_inventory_list(e->fs, dir, TSM_LIST_UNCHECKED, &l, err);
+    *had_files = l.entries.n != 0;
     if (*had_files) {
         rc = remove_shard(e, &what, rp, shard, err);
         forget_readers(e, db, rp, shard);
     }
     if (rc == TSM_OK || rc == TSM_ENOTFOUND)
         rc = remake_folder(e, shard, dir, err);
-    tsm_names_release(&names);
+    tsm_shard_listing_release(&l);
     tsm_free(dir);
     return rc;
 }

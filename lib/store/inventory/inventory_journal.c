@@ -17,7 +17,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
-#include "store/disk/reached.h"
+#include "store/inventory/reached.h"
 #include "sys/unshare.h"
 #include "base/banned.h"
 

@@ -1,6 +1,6 @@
 /*
- * store/disk/reached.h: the empty file DIR/raft/reached-INDEX[.EDITS]. INDEX is the last log entry
- * that may have added or removed files. EDITS counts the changes that tools have made since.
+ * store/inventory/reached.h: the empty file DIR/raft/reached-INDEX[.EDITS]. INDEX is the last log
+ * entry that may have added or removed files. EDITS counts the changes that tools made since.
  *
  * A copy that is unpacked over the directory replaces the content of every file that it has. The
  * stamp survives that, as its numbers are in its name.

@@ -1,12 +1,10 @@
-/* store/disk/reached.c: the stamp advances by a rename, so no crash leaves two files. */
-#include "store/disk/reached.h"
+/* store/inventory/reached.c: the stamp advances by a rename, so no crash leaves two files. */
+#include "store/inventory/reached.h"
 
 #include <inttypes.h>
 
-#include "base/alloc.h"
 #include "base/arena.h"
 #include "base/num.h"
-#include "store/disk/data_dir.h"
 #include "base/banned.h"
 
 #define PREFIX "reached-"
@@ -87,10 +85,10 @@ void tsm_reached_advance(const struct tsm_fs *fs, const char *dir, uint64_t inde
 
 void tsm_reached_count_edit(const struct tsm_fs *fs, const char *dir)
 {
-    char *flushed = tsm_path_join(dir, "raft/flushed");
-    if (tsm_fs_exists(fs, flushed))
+    struct tsm_arena a = {0};
+    if (tsm_fs_exists(fs, tsm_arena_printf(&a, "%s/raft/flushed", dir)))
         (void)visit(fs, dir, &(uint64_t){0}, COUNT_EDIT);
-    tsm_free(flushed);
+    tsm_arena_release(&a);
 }
 
 size_t tsm_reached_find(const struct tsm_fs *fs, const char *dir, uint64_t *index)
