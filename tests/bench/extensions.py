@@ -1,7 +1,8 @@
 """tests/bench/extensions.py: what the forms of docs/extensions.md cost beside plain InfluxQL.
 
 The data is the house of house.c, compacted. A figure is the median CPU time of tsm-query over
-RUNS runs, in which the two sides of a comparison take turns.
+RUNS runs, in which the two sides of a comparison take turns. A second table has a daemon's response
+times over 500,000 rows, with and without --max-select-points. The argument `limit` runs only that.
 
 DAYS: 1826 unless given. RUNS: 9 unless given."""
 
@@ -10,6 +11,13 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import time
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "interop"))
+
+from raftd import Raftd  # noqa: E402
 
 BUILD = os.path.abspath(os.environ["BUILD"])
 DAYS = int(os.environ.get("DAYS", "1826"))
@@ -80,6 +88,31 @@ def measure(directory: str) -> None:
         print(f"| {name} | {new:,.1f} | {old:,.1f} | {new / old:.2f} |", flush=True)
 
 
+def response_time(server: Raftd, text: str) -> float:
+    began = time.perf_counter()
+    server.execute(text, "db")
+    return 1000 * (time.perf_counter() - began)
+
+
+def measure_limit(directory: str) -> None:
+    lines = "".join(f"m,host=h{i % 10} v={i * 7919 % 500009}.5,w={i % 97} {i}000000000\n"
+                    for i in range(500000))
+    for name in ("free", "limited"):
+        subprocess.run([f"{BUILD}/tsm-ingest", "-q", "-d", f"{directory}/{name}", "-b", "db"],
+                       input=lines, text=True, check=True)
+    options = "--backup-bind", "none", "--max-select-points"
+    print("\n| query | no limit, ms | a limit that is not reached | ratio |\n|---|---:|---:|---:|")
+    with (Raftd(f"{directory}/free", *options, "0") as free,
+          Raftd(f"{directory}/limited", *options, "1000000000") as limited):
+        for text in ("SELECT v FROM m ORDER BY v LIMIT 3",
+                     "SELECT mean(x) FROM (SELECT v * w AS x FROM m)"):
+            runs = [[response_time(server, text) for server in (free, limited)] for _ in range(RUNS)]
+            without, under = (statistics.median(side) for side in zip(*runs, strict=True))
+            print(f"| `{text}` | {without:.1f} | {under:.1f} | {under / without:.2f} |", flush=True)
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as work:
-        measure(f"{work}/house")
+        if sys.argv[1:] != ["limit"]:
+            measure(f"{work}/house")
+        measure_limit(work)

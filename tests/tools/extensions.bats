@@ -290,3 +290,20 @@ END
         WHERE time >= '2023-10-29' AND time < '2023-10-30' GROUP BY time(3h) tz('Europe/Berlin')"
     [ "${#lines[@]}" = 8 ]
 }
+
+@test "EXPLAIN ANALYZE names the optimizations that ran, and TSM_TEST_DISABLE turns them off" {
+    printf 'm,h=%s v=%d %d\n' a 1 1 a 2 2 b 3 3 | tsm-ingest -q -d data -b db
+    ran() {
+        TSM_TEST_DISABLE=$1 tsm-query -d data -b db -j 2 -f json "EXPLAIN ANALYZE $2" |
+            sed -n 's/.*optimizations: \([^"]*\).*/\1/p'
+    }
+    [ "$(ran '' 'SELECT v FROM m')" = none ]
+    [ "$(ran '' 'SELECT sum(v) FROM m')" = file_summaries ]
+    [ "$(ran file_summaries 'SELECT sum(v) FROM m')" = 'block_summaries, block_aggregation' ]
+    [ "$(ran file_summaries,block_summaries 'SELECT sum(v) FROM m')" = block_aggregation ]
+    [ "$(ran '' 'SELECT sum(v) FROM (SELECT v FROM m ORDER BY v LIMIT 2)')" = 'top_n_rows, row_aggregation' ]
+    [ "$(ran '' 'SELECT v FROM m ORDER BY v LIMIT 9')" = none ] # the search gives up
+    TSM_TEST_DISABLE=top_k,top run tsm-query -d data -b db 'SELECT v FROM m'
+    [ "$status" = 1 ]
+    [[ $output == *'unknown optimization top'* ]]
+}

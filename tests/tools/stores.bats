@@ -129,6 +129,12 @@ figure() {
     ask | diff before -
     [ "$(figure scans)" -ge 9 ]
     [ $(($(figure sent) - sent)) -lt 400000 ] # of files with 2 MB, which would be read three times
+    local q='SELECT * FROM m WHERE y = 7'
+    run -0 tsm-query -d data -b db "EXPLAIN ANALYZE $q"
+    [[ $output == *'optimizations: '*store_pushdown* ]]
+    scans=$(figure scans)
+    TSM_TEST_DISABLE=store_pushdown ask | diff before -
+    [ "$(figure scans)" = "$scans" ]
     crash 1
     ask | diff before -
 

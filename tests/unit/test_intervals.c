@@ -1,8 +1,8 @@
 /*
  * test_intervals.c: functions over intervals leave out what LIMIT does not need, use summaries, and
  * do not expand regular times. They cut blocks by a table of borders, and need no rows of a plain
- * subquery. Under max-select-point they do none of this, and read every value. Both ways must give
- * the same answer to random queries.
+ * subquery. Random queries must give the same answer whichever optimizations are disabled, and
+ * no optimization may count more values toward max-select-point.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -20,6 +20,7 @@
 #include "query_cases.h"
 #include "shard_maker.h"
 #include "store/engine/engine.h"
+#include "strategies.h"
 #include "temp_dir.h"
 
 enum { SERIES = 12, STEPS = 5000, IN_FILES = 3800, MACHINES = 2 };
@@ -357,6 +358,8 @@ static void make_calendar_query(struct tsm_buf *q)
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
+static atomic_uint ever_used;
+static uint64_t counted; /* values, by the last query with a limit */
 static size_t answer_bytes;
 static bool second_is_old;
 
@@ -371,18 +374,23 @@ static void refuse_formulas(struct tsm_buf *question)
         question->data[0] = 0; /* its version */
 }
 
-static char *answer(struct tsm_str query, bool split, bool plain)
+static char *answer(struct tsm_str query, bool split, unsigned disabled, uint64_t limit)
 {
-    struct tsm_query_control control = {.max_points = plain ? UINT64_MAX : 0};
+    struct tsm_query_control control = {.max_points = limit};
+    atomic_uint used = 0;
     struct tsm_query_options o = options(NULL, &machines[MACHINES].backend);
     struct far_source far[MACHINES];
     struct tsm_remote_source *all[] = {&far[0].remote, &far[1].remote};
     struct tsm_machines source = {.all = all, .n = split ? MACHINES : 0};
     tsm_machines_init(&source);
     o.control = &control;
+    o.disabled = disabled;
+    o.used = &used;
     for (size_t i = 0; i < source.n; i++) {
         struct tsm_query_options there = options(machines[i].dir, NULL);
         there.control = &control;
+        there.disabled = disabled;
+        there.used = &used;
         far_source_open(&far[i], &there);
         far[i].options.backend = &machines[i].backend;
         far[i].spoil_answer = count_bytes;
@@ -392,6 +400,9 @@ static char *answer(struct tsm_str query, bool split, bool plain)
     char *text = query_answer(&o, query);
     for (size_t i = 0; i < source.n; i++)
         far_source_close(&far[i]);
+    assert_no_strategies(used & disabled, "ran although disabled");
+    ever_used |= used;
+    counted = control.points;
     return text;
 }
 
@@ -401,8 +412,13 @@ static void compare(void (*make)(struct tsm_buf *q), bool split, unsigned querie
     for (unsigned i = 0; i < queries; i++) {
         struct tsm_buf q = {0};
         make(&q);
-        char *want = answer(tsm_buf_view(&q), split, true),
-             *got = answer(tsm_buf_view(&q), split, false);
+        struct masks m = draw_masks(seed);
+        char *want = answer(tsm_buf_view(&q), split, m.plain, UINT64_MAX);
+        uint64_t most = counted;
+        char *got = answer(tsm_buf_view(&q), split, m.fast, m.tight ? most : UINT64_MAX);
+        if (counted > most)
+            fail_msg("%s counts %llu more values", tsm_buf_cstr(&q),
+                     (unsigned long long)(counted - most));
         size_t at = 0;
         while (got[at] && got[at] == want[at])
             at++;
@@ -453,10 +469,10 @@ static void whole_range(void **state)
         snprintf(direct, sizeof direct, "SELECT %s FROM m%s", lists[i / 3], rests[i % 3]);
         snprintf(plain, sizeof plain, "SELECT %s FROM (SELECT * FROM m)%s", lists[i / 3],
                  rests[i % 3]);
-        char *want = answer(tsm_str_of(plain), false, true);
+        char *want = answer(tsm_str_of(plain), false, OPTIMIZATIONS, 0);
         assert_non_null(strstr(want, "\"values\""));
         for (int split = 0; split < 2; split++) {
-            char *got = answer(tsm_str_of(direct), split, false);
+            char *got = answer(tsm_str_of(direct), split, 0, 0);
             assert_string_equal(got, want);
             tsm_free(got);
         }
@@ -477,11 +493,38 @@ static void machines_send_points_not_rows(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
         answer_bytes = 0;
-        char *text = answer(tsm_str_of(queries[i]), true, false);
+        char *text = answer(tsm_str_of(queries[i]), true, 0, 0);
         if (!strstr(text, "\"values\"") || answer_bytes > 4000)
             fail_msg("%s: %zu bytes for %.200s", queries[i], answer_bytes, text);
         tsm_free(text);
     }
+}
+
+/* Each query needs more than 500 values on any path, although some of its results are short. */
+static void the_limit_only_counts(void **state)
+{
+    static const char *const queries[] = {
+        "SELECT v FROM m ORDER BY v LIMIT 3",
+        "SELECT mean(x) FROM (SELECT v * c AS x FROM m)",
+        "SELECT sum(v) FROM m",
+        "SELECT mean(v) FROM m GROUP BY date_part('hour', time)",
+        "SELECT last(v) FROM m WHERE v * 0 > 1",
+        "SELECT max(v) FROM m WHERE v * 0 > 1 GROUP BY time(1h) fill(none) LIMIT 1"};
+    unsigned before = ever_used;
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof queries / sizeof *queries; i++) {
+        struct tsm_str q = tsm_str_of(queries[i / 2]);
+        ever_used = 0;
+        tsm_free(answer(q, i % 2, 0, 0));
+        unsigned unlimited = atomic_exchange(&ever_used, 0);
+        tsm_free(answer(q, i % 2, 0, UINT32_MAX));
+        assert_no_strategies(unlimited ^ ever_used, "depends on the limit");
+        char *text = answer(q, i % 2, 0, 500);
+        if (!strstr(text, "max-select-point limit exceeed"))
+            fail_msg("%s gives %.200s", q.p, text);
+        tsm_free(text);
+    }
+    ever_used = before;
 }
 
 /* One machine has sent its points when the other one meets a NaN. No value may count twice. */
@@ -505,7 +548,7 @@ static void rows_take_over(void **state)
         "SELECT count(x), min(x) FROM (SELECT sqrt(v) AS x FROM /a|b/) GROUP BY k");
     char *got = query_answer(&o, query);
     assert_int_equal(far[0].asked, 3); /* for names, states and rows */
-    o.control = &(struct tsm_query_control){.max_points = UINT64_MAX};
+    o.disabled = OPTIMIZATIONS;
     char *want = query_answer(&o, query);
     assert_string_equal(got, want);
     far_source_close(&far[0]);
@@ -578,6 +621,7 @@ static void write_hosts(const char *dir, int every)
 static void compare_hosts(struct tsm_query_options o)
 {
     static const char *const queries[] = {
+        "SELECT mean(v), count(i) FROM m GROUP BY rack",
         "SELECT max(v), min(i) FROM m GROUP BY time(10m) LIMIT 5",
         "SELECT min(v), max(v) FROM m GROUP BY time(10m), rack fill(none) tz('Asia/Kolkata')",
         "SELECT max(v), count(v) FROM m GROUP BY time(15m) fill(none) ORDER BY time DESC",
@@ -585,9 +629,10 @@ static void compare_hosts(struct tsm_query_options o)
         "SELECT max(v) FROM m GROUP BY time(20m), date_part('minute', time) fill(none)",
         "SELECT sum(i) FROM m GROUP BY host, date_part('day', time) ORDER BY time DESC"};
     for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
-        o.control = NULL;
+        o.disabled = 0;
+        o.used = &ever_used;
         char *got = query_answer(&o, tsm_str_of(queries[i]));
-        o.control = &(struct tsm_query_control){.max_points = UINT64_MAX};
+        o.disabled = OPTIMIZATIONS;
         char *want = query_answer(&o, tsm_str_of(queries[i]));
         if (!strstr(got, "\"values\"") || strcmp(got, want) != 0)
             fail_msg("%s\n%.400s\ninstead of\n%.400s", queries[i], got, want);
@@ -614,6 +659,11 @@ static void extremes_pass_over_worse_series(void **state)
     snprintf(dir, sizeof dir, "%s", in_temp("hosts"));
     struct tsm_query_options o = options(dir, NULL);
     write_hosts(dir, 1);
+    struct tsm_query_options limited = o; /* file summaries count their values, too */
+    limited.control = &(struct tsm_query_control){.max_points = HOSTS};
+    char *refusal = query_answer(&limited, TSM_STR("SELECT mean(v) FROM m"));
+    assert_non_null(strstr(refusal, "max-select-point limit exceeed"));
+    tsm_free(refusal);
     compare_hosts(o);
     write_hosts(dir, 3);
     char *text = query_answer(
@@ -630,6 +680,12 @@ static void extremes_pass_over_worse_series(void **state)
     }
 }
 
+static void each_optimization_has_run(void **state)
+{
+    (void)state;
+    assert_no_strategies(IN_INTERVALS & ~ever_used, "never ran");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(one_machine),
@@ -639,6 +695,8 @@ int main(void)
                                        cmocka_unit_test(machines_send_points_not_rows),
                                        cmocka_unit_test(rows_take_over),
                                        cmocka_unit_test(limit_stops_the_scan),
-                                       cmocka_unit_test(extremes_pass_over_worse_series)};
+                                       cmocka_unit_test(extremes_pass_over_worse_series),
+                                       cmocka_unit_test(the_limit_only_counts),
+                                       cmocka_unit_test(each_optimization_has_run)};
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

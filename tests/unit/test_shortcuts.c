@@ -15,12 +15,14 @@
 #include "fenced.h"
 #include "query/query.h"
 #include "result/cell_text.h"
+#include "strategies.h"
 
 enum { HOSTS = 3, STEPS = 6000 }; /* they reach into three shards */
 #define STEP (3 * TSM_MINUTE)
 
 static struct tsm_engine *engine;
 static struct tsm_err err;
+static unsigned ever_used;
 
 static void must(int rc)
 {
@@ -117,9 +119,10 @@ struct answer {
     uint64_t row;
     const struct tsm_series_head *head;
     struct tsm_buf text;
-    uint64_t points;   /* values that were read, if it counts */
+    uint64_t points;   /* values that were read, if max_points is set */
     size_t most_bytes; /* that the query may hold; 0: any number */
-    bool counts;       /* as under max-select-point */
+    uint64_t max_points;
+    unsigned disabled; /* a mask of optimizations */
     bool all_series;   /* as under max-select-series, which counts the dead ones, too */
     bool fails;        /* an error is expected; it becomes the text */
 };
@@ -175,14 +178,17 @@ static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *
 
 static void ask(const char *query, size_t memory, struct answer *a)
 {
-    struct tsm_query_control control = {.max_points = a->counts ? UINT32_MAX : 0,
+    struct tsm_query_control control = {.max_points = a->max_points,
                                         .max_series = a->all_series ? UINT32_MAX : 0};
+    atomic_uint used = 0;
     struct tsm_backend backend = {engine, give_meta, open_shard, .close_shard = close_shard};
     struct tsm_query_options o = {.fs = &tsm_fs_posix,
                                   .backend = &backend,
                                   .database = DB,
                                   .now = time_at(STEPS),
                                   .jobs = 2,
+                                  .disabled = a->disabled,
+                                  .used = &used,
                                   .memory = memory,
                                   .control = &control};
     struct tsm_account account; /* `memory` only makes waves small */
@@ -194,6 +200,8 @@ static void ask(const char *query, size_t memory, struct answer *a)
     tsm_account_enter(NULL);
     must(a->fails ? TSM_OK : rc);
     a->points = control.points;
+    assert_no_strategies(used & a->disabled, "ran although disabled");
+    ever_used |= used;
 }
 
 /* ---- the same answers ------------------------------------------------------------------------ */
@@ -265,7 +273,8 @@ static void compare_one(void)
         tsm_buf_printf(&tail, "%s time(4d) fill(none)", tail.len ? "," : " GROUP BY");
     tsm_buf_puts(&tail, below(3) ? " ORDER BY time DESC" : "");
 
-    struct answer got = {0}, due = {.limit = raw ? (uint64_t)ANY(limits) : 0};
+    struct answer got = {.disabled = draw_masks(seed).fast},
+                  due = {.disabled = OPTIMIZATIONS, .limit = raw ? (uint64_t)ANY(limits) : 0};
     due.offset = due.limit ? (uint64_t)ANY(offsets) : 0;
     tsm_buf_printf(&fast, "%s%s%s LIMIT %d OFFSET %d", tsm_buf_cstr(&head),
                    condition.len ? tsm_buf_cstr(&condition) : "true", tsm_buf_cstr(&tail),
@@ -280,12 +289,17 @@ static void compare_one(void)
         tsm_buf_release(&all[i]);
 }
 
-/* Under max-select-point all rows are sorted. */
-static void compare_with_counted(const char *query, size_t memory)
+/* The plain run sorts all rows. With the same memory, the fast run must not count more values. */
+static void compare_with_plain(const char *query, size_t memory)
 {
-    struct answer got = {0}, due = {.counts = true};
-    ask(query, memory, &got);
+    struct masks m = draw_masks(seed);
+    struct answer got = {0}, due = {.disabled = m.plain, .max_points = UINT32_MAX};
     ask(query, 64 << 20, &due);
+    if (memory == 64 << 20)
+        got = (struct answer){.disabled = m.fast, .max_points = m.tight ? due.points : UINT32_MAX};
+    ask(query, memory, &got);
+    if (got.points > due.points)
+        fail_msg("%s counts %d more values", query, (int)(got.points - due.points));
     expect_same(query, &got, &due);
 }
 
@@ -316,7 +330,7 @@ static void compare_sorted(void)
     tsm_buf_printf(&query, " ORDER BY %s", ANY(keys));
     tsm_buf_printf(&query, " LIMIT %s", ANY(limits));
     tsm_buf_puts(&query, nested ? ANY(outer) : "");
-    compare_with_counted(tsm_buf_cstr(&query), 64 << 20);
+    compare_with_plain(tsm_buf_cstr(&query), 64 << 20);
     tsm_buf_release(&query);
 }
 
@@ -371,8 +385,8 @@ static void equal_values_keep_their_order(void **state)
     }
     /* in slices of time, and with more equal rows than the search keeps */
     for (size_t memory = 50 << 10; memory < 400 << 10; memory *= 2) {
-        compare_with_counted("SELECT i, u, f FROM m ORDER BY i LIMIT 40", memory);
-        compare_with_counted("SELECT i, u FROM m ORDER BY u, i LIMIT 5", memory);
+        compare_with_plain("SELECT i, u, f FROM m ORDER BY i LIMIT 40", memory);
+        compare_with_plain("SELECT i, u FROM m ORDER BY u, i LIMIT 5", memory);
     }
 }
 
@@ -506,7 +520,7 @@ static void sparse_rows_are_those_that_were_written(void **state)
 
 static void expect_points(const char *query, int most)
 {
-    struct answer a = {.counts = true};
+    struct answer a = {.max_points = UINT32_MAX};
     ask(query, 64 << 20, &a);
     if (a.text.len == 0 || a.points > (uint64_t)most)
         fail_msg("%s has read %llu values for\n%.300s", query, (unsigned long long)a.points,
@@ -564,6 +578,10 @@ static void only_the_wide_rows_of_the_answer_are_made(void **state)
         assert_true(a.text.len > 3000);
         tsm_buf_release(&a.text);
     }
+    struct answer lists = {.limit = 50}, columns = {.limit = 50, .disabled = USE(SPARSE_ROWS)};
+    ask("SELECT /s1/ FROM w", 64 << 20, &lists);
+    ask("SELECT /s1/ FROM w", 64 << 20, &columns);
+    expect_same("sparse rows", &lists, &columns);
 }
 
 static void meter_functions_hold_no_states_of_each_other(void **state)
@@ -765,6 +783,12 @@ static int teardown(void **state)
     return remove_temp(state);
 }
 
+static void each_optimization_has_run(void **state)
+{
+    (void)state;
+    assert_no_strategies(IN_SHORTCUTS & ~ever_used, "never ran");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -781,6 +805,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(tag_values_come_and_go, setup, teardown),
         cmocka_unit_test_setup_teardown(meter_functions_hold_no_states_of_each_other, setup,
                                         teardown),
+        cmocka_unit_test(each_optimization_has_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -37,6 +37,7 @@ void tsm_query_ctx_init(struct tsm_query_ctx *q, const struct tsm_query_options 
     *q = (struct tsm_query_ctx){
         .opt = opt, .loose = opt->nfiles > 0, .backend = opt->backend, .meta = &no_meta};
     q->damage = opt->damage;
+    q->used = opt->used;
     if (!q->damage.incomplete) {
         q->damage.ctx = q;
         q->damage.report = pass_report;

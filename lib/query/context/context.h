@@ -25,6 +25,8 @@ struct tsm_query_ctx {
     /* For EXPLAIN ANALYZE: the monotonic time when planning ended and reading began. The first
      * SELECT that finds 0 here sets it. */
     int64_t planned;
+    unsigned disabled;         /* opt->disabled, and the optimizations in $TSM_TEST_DISABLE */
+    atomic_uint *used;         /* opt->used, or the mask that EXPLAIN ANALYZE collects */
     uint64_t bus_errors;       /* tsm_bus_errors() when all open shards were last found intact */
     struct tsm_damage damage;  /* for the shards: that of opt, which also notes: */
     struct tsm_buf incomplete; /* warnings about shards that lack files, each terminated */

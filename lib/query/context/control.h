@@ -35,6 +35,7 @@ struct tsm_query_control {
     uint64_t max_series;         /* max-select-series */
     uint64_t max_buckets;        /* intervals of GROUP BY time(): max-select-buckets */
     atomic_ullong points;        /* read so far */
+    atomic_ullong speculative;   /* values read by speculative passes: see tsm_count_points() */
     const atomic_ullong *writes; /* under way: while there are any, the query gives way; or NULL */
     void (*yield)(void *ctx, bool waits); /* for tsm_control_yield(); or NULL */
     void *yield_ctx;

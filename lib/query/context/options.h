@@ -47,6 +47,8 @@ struct tsm_query_options {
     bool tsi1; /* SHOW answers as with influxd's index of each shard: query/show/show_impl.h */
     int64_t now;
     unsigned jobs;
+    unsigned disabled; /* for tests: a mask of optimizations not to use (query/exec/strategy.h) */
+    atomic_uint *used; /* for tests: collects the mask of those that ran; may be NULL */
     /* Limit in bytes; a query that needs more fails. If the caller has entered an account
      * (base/account.h), this is the limit of that account. */
     size_t memory;

@@ -359,8 +359,11 @@ static int analyze(struct explainer *x, const struct tsm_select *stmt)
     struct tsm_buf text = {0}, indent = {0};
     s.target = NULL; /* nothing is written */
     int64_t start = tsm_monotonic();
+    atomic_uint used = 0;
+    x->q->used = &used;
     x->q->planned = 0;
     int rc = tsm_select_run(x->q, &s, &quiet.base, x->err);
+    x->q->used = x->q->opt->used;
     int64_t end = tsm_monotonic(), planned = x->q->planned ? x->q->planned : end;
     if (rc != TSM_OK)
         return rc;
@@ -369,6 +372,7 @@ static int analyze(struct explainer *x, const struct tsm_select *stmt)
     grow(a, select, duration(a, "execution_time", end - planned));
     grow(a, select, duration(a, "planning_time", planned - start));
     grow(a, select, duration(a, "total_time", end - start));
+    grow(a, select, tsm_arena_printf(a, "optimizations: %s", tsm_strategy_names(a, used)));
     grow(a, select, tsm_arena_printf(a, "threads: %u", x->q->opt->jobs ? x->q->opt->jobs : 1));
     grow(a, select, tsm_arena_printf(a, "series: %" PRIu64, quiet.series));
     grow(a, select, tsm_arena_printf(a, "rows: %" PRIu64, quiet.rows));

@@ -4,7 +4,7 @@
  * EXPLAIN gives influxd's lines for what a SELECT would read: each call (or the fields of raw rows)
  * of each source, with the shards, series, files and blocks that it touches, by the indexes alone.
  * EXPLAIN ANALYZE runs the query, gives none of its rows, and draws a tree: what was read, by call,
- * measurement and shard, and how long planning and execution took.
+ * measurement and shard, which optimizations ran, and how long planning and execution took.
  */
 #ifndef TSM_QUERY_EXPLAIN_H
 #define TSM_QUERY_EXPLAIN_H

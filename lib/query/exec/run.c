@@ -614,6 +614,7 @@ static int innermost_error(struct tsm_run *r, size_t share, struct tsm_err *err)
 
 static int read_groups(struct tsm_run *r, struct tsm_operator *next, struct tsm_err *err)
 {
+    tsm_strategy_note(r, TSM_USE_ROW_AGGREGATION, true);
     return read_subqueries(r, r->memory, &r->groups, next, err);
 }
 
@@ -676,6 +677,8 @@ int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
                    struct tsm_err *err)
 {
     const struct tsm_select_source *source = source_of(q);
-    int code = source->begin ? source->begin(source, c->stmt, err) : TSM_OK;
+    int code = tsm_strategy_begin(q, err);
+    if (!code && source->begin)
+        code = source->begin(source, c->stmt, err);
     return code ? code : run_outermost(q, c, sink, err);
 }

@@ -13,6 +13,7 @@
 #include "query/exec/operator.h"
 #include "query/exec/series/series_rows.h"
 #include "query/exec/series/series_table.h"
+#include "query/exec/strategy.h"
 #include "query/plan/shape.h"
 
 struct tsm_run {

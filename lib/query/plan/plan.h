@@ -136,6 +136,8 @@ struct tsm_plan {
     size_t nmembers;
     struct tsm_query_control *control; /* NULL: none */
     unsigned rounds;                   /* for tsm_control_round() */
+    bool speculative; /* a pass is running that may give up: see tsm_count_points() */
+    bool pruned;      /* tsm_plan_series() has skipped a shard */
     /* a source is a regular expression: then influxd merges once more */
     bool regex_source;
 };

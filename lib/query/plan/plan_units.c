@@ -253,6 +253,7 @@ static int choose(struct chooser *k, const struct tsm_unit *had, size_t n)
     }
     int code = run_passes(k);
     for (size_t i = 0; i < k->index->n; i++) {
+        p->pruned |= !k->slots[i].kept && may_have(k, i);
         if (!k->slots[i].kept)
             continue;
         TSM_GROW(p->units, p->nunits + 1, p->capunits);

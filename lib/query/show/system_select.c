@@ -212,7 +212,7 @@ int tsm_system_select_open(struct tsm_system_select *x, struct tsm_query_ctx *q,
 {
     *x = (struct tsm_system_select){.q = q};
     make_select(x, show, condition, aggregate);
-    tsm_cursor_init(&x->cursor);
+    tsm_cursor_init(&x->cursor, NULL);
     int rc = make_sources(x, show, err);
     if (rc == TSM_OK)
         rc = tsm_compile(&x->arena, &x->select, q->opt->now, &x->compiled, err);

@@ -76,10 +76,7 @@ static void choose_values(struct tsm_agg *a, struct tsm_agg_call *k)
     const struct tsm_compiled *c = a->r->c;
     bool interval = c->interval != 0, best = tsm_function_row(k->fn)->args == TSM_ARGS_TOP;
     k->method = TSM_AGG_VALUES;
-    /* Of equal points influxd's heap keeps the one that it got first. What stands beside the point
-     * can show which one this is: see reduce_best(). With a LIMIT the heap only gets the first
-     * points. */
-    if (best && !c->stmt->limit && !c->stmt->offset && (a->r->shape->naux == 0 || !c->descending)) {
+    if (best && tsm_strategy_allows(a->r, TSM_USE_TOP_K)) {
         k->best = (size_t)k->call->n;
         k->entered = a->r->shape->naux != 0;
     }
@@ -165,9 +162,8 @@ void tsm_agg_begin_thread(struct tsm_agg *a, unsigned thread)
 {
     if (a->cursors[thread].scan)
         return;
-    tsm_cursor_init(&a->cursors[thread]);
-    a->cursors[thread].control = a->r->plan->control;
-    a->readers[thread] = tsm_row_reader_new(a->r->plan, a->r->filters);
+    tsm_cursor_init(&a->cursors[thread], a->r->plan);
+    a->readers[thread] = tsm_row_reader_new(a->r, a->r->filters);
     if (a->r->formulas)
         a->calculators[thread] = tsm_calculator_new(a->r);
 }

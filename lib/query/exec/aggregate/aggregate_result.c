@@ -217,7 +217,7 @@ static bool tie_string(void *ctx, size_t i, const void *row, unsigned side, stru
     if (key == TSM_NO_KEY)
         return false;
     if (!c->scan)
-        tsm_cursor_init(c);
+        tsm_cursor_init(c, NULL);
     if (tsm_cursor_start(c, o->unit->shard, key, TSM_STRING, o->t, o->t, NULL) || c->n == 0)
         return false; /* the error will be reported when the field is read for the answer */
     *s = c->v.s[0];

@@ -789,8 +789,7 @@ int tsm_agg_rows_init(struct tsm_agg_rows *k, struct tsm_run *r, struct tsm_err 
     size_t n = ninputs(k);
     tsm_run_output_init(&k->output, r->shape);
     k->space = tsm_program_space_new();
-    tsm_cursor_init(&k->cursor);
-    k->cursor.control = r->plan->control;
+    tsm_cursor_init(&k->cursor, r->plan);
     k->cells = tsm_calloc(n, sizeof *k->cells);
     k->over = tsm_calloc(r->shape->ncalls, sizeof *k->over);
     k->values = tsm_calloc(n, sizeof *k->values);

@@ -16,10 +16,10 @@ enum {
     SHARE = 8,             /* of the memory */
 };
 
-static bool is_ranked(const struct tsm_agg_call *c)
+static bool is_ranked(const struct tsm_run *r, const struct tsm_agg_call *c)
 {
-    return c->method == TSM_AGG_VALUES && !tsm_agg_prunes_top_k(c) &&
-           (c->fn == TSM_FN_PERCENTILE || c->fn == TSM_FN_MEDIAN);
+    return tsm_strategy_allows(r, TSM_USE_RANK_SELECTION) && c->method == TSM_AGG_VALUES &&
+           !tsm_agg_prunes_top_k(c) && (c->fn == TSM_FN_PERCENTILE || c->fn == TSM_FN_MEDIAN);
 }
 
 static bool rank_of(const struct tsm_agg_call *c, size_t n, size_t *at)
@@ -96,7 +96,7 @@ bool tsm_agg_rank_select_loaded(const struct tsm_agg_reducer *k, struct tsm_agg_
                                 struct tsm_agg_origin **origins)
 {
     const struct tsm_agg_call *c = k->c;
-    size_t n = is_ranked(c) && !k->r->c->interval ? pass_loaded(k, NULL) : 0, at;
+    size_t n = is_ranked(k->r, c) && !k->r->c->interval ? pass_loaded(k, NULL) : 0, at;
     if (n < MANY || !rank_of(c, n, &at))
         return false;
     union tsm_num sample[SAMPLE];
@@ -116,7 +116,7 @@ bool tsm_agg_rank_select_loaded(const struct tsm_agg_reducer *k, struct tsm_agg_
     tsm_rank_free(rank);
     if (good)
         list_found(k->r, c, &k->w->members[k->from], n, &f, to, origins);
-    return good;
+    return tsm_strategy_note(k->r, TSM_USE_RANK_SELECTION, good);
 }
 
 /* ---- in shards ------------------------------------------------------------------------------- */
@@ -142,7 +142,7 @@ bool tsm_agg_can_rank_select(const struct tsm_agg *a, size_t call, uint32_t grou
 {
     uint64_t interval = (uint64_t)a->r->c->interval;
     struct search s;
-    if (!is_ranked(&a->calls[call]))
+    if (!is_ranked(a->r, &a->calls[call]))
         return false;
     search_init(&s, a, call, group);
     tsm_agg_wave_release(&s.members);
@@ -183,7 +183,7 @@ static int search_interval(struct search *s, struct tsm_agg_state *to,
         }
     }
     tsm_rank_free(rank);
-    if (!code && n)
+    if (tsm_strategy_note(r, TSM_USE_RANK_SELECTION, !code && n))
         list_found(r, &s->call, s->members.members, n, &f, to, origins);
     return code;
 }

@@ -182,7 +182,7 @@ static int work(void *ctx, size_t task, unsigned thread, void **slot, struct tsm
     int code = tsm_control_check(k->r->plan->control, 0, err);
     (void)slot;
     if (!t->reader)
-        t->reader = tsm_row_reader_new(k->r->plan, k->r->filters);
+        t->reader = tsm_row_reader_new(k->r, k->r->filters);
     for (size_t i = task * k->per_task; i < task_end(k, task) && !code; i++)
         code = read_stretch(k, t, &k->stretches[i], err);
     return code;

@@ -242,21 +242,6 @@ static bool is_short(const struct tsm_agg_call *c, bool whole)
     return whole && tsm_function_row(c->fn)->sorts;
 }
 
-/* Whether a part of the measurement can be read alone. LIMIT and OFFSET may count the rows of a
- * shard, or of a series. */
-static bool is_simple(const struct tsm_run *r)
-{
-    const struct tsm_plan *p = r->plan;
-    const struct tsm_select *s = r->c->stmt;
-    if (r->nsources != 1 || r->slimit || r->soffset || p->nunits == 0 || (s->offset && !s->limit) ||
-        (r->nested && s->limit) || r->c->meter)
-        return false;
-    for (size_t i = 1; i < p->nunits; i++)
-        if (!tsm_str_eq(p->units[i].name, p->units[0].name))
-            return false;
-    return true;
-}
-
 /* ---- asking ---------------------------------------------------------------------------------- */
 
 static int ask_store(void *ctx, size_t i, unsigned thread, void **slot, struct tsm_err *err)
@@ -401,6 +386,7 @@ static void free_asked(struct asked *e)
 {
     struct tsm_plan *p = e->r->plan;
     if (e->units) {
+        tsm_strategy_note(e->r, TSM_USE_STORE_PUSHDOWN, !e->overflow);
         tsm_free(p->units);
         p->units = e->units;
         p->nunits = e->nunits;
@@ -420,7 +406,7 @@ static void free_asked(struct asked *e)
 static struct asked *ask_stores(struct tsm_run *r, bool alone)
 {
     struct tsm_agg a;
-    if (!is_simple(r))
+    if (!tsm_strategy_allows(r, TSM_USE_STORE_PUSHDOWN))
         return NULL;
     struct asked *e = tsm_calloc(1, sizeof *e);
     e->r = r;

@@ -263,7 +263,9 @@ int tsm_source_answer(const struct tsm_query_options *opt, struct tsm_str questi
 {
     struct tsm_query_ctx q;
     tsm_query_ctx_init(&q, opt);
-    int code = answer(opt->source ? opt->source : tsm_source_shards(), &q, NULL, 0, question, sink,
+    int code = tsm_strategy_begin(&q, err);
+    if (!code)
+        code = answer(opt->source ? opt->source : tsm_source_shards(), &q, NULL, 0, question, sink,
                       err);
     code = tsm_query_ctx_check(&q, code, err);
     if (opt->skipped)

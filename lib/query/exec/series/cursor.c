@@ -4,9 +4,9 @@
 #include "base/alloc.h"
 #include "base/banned.h"
 
-void tsm_cursor_init(struct tsm_cursor *c)
+void tsm_cursor_init(struct tsm_cursor *c, const struct tsm_plan *plan)
 {
-    *c = (struct tsm_cursor){.scan = tsm_scan_new()};
+    *c = (struct tsm_cursor){.scan = tsm_scan_new(), .plan = plan};
 }
 
 void tsm_cursor_release(struct tsm_cursor *c)
@@ -72,16 +72,26 @@ static bool convert(struct tsm_cursor *c, const struct tsm_values *b)
     return true;
 }
 
+int tsm_count_points(const struct tsm_plan *p, uint64_t n, struct tsm_err *err)
+{
+    struct tsm_query_control *c = p ? p->control : NULL;
+    if (!c || !c->max_points || !p->speculative)
+        return tsm_control_check(c, n, err);
+    if (atomic_fetch_add(&c->speculative, n) + n > c->max_points)
+        return tsm_err_set(err, TSM_ELIMIT, "a speculative pass has reached max-select-point");
+    return tsm_control_check(c, 0, err);
+}
+
 /* Checks whether the query may continue, after a batch of n values has been read. n may be 0. */
 static int go_on(struct tsm_cursor *c, size_t n, struct tsm_err *err)
 {
     enum { START = 64, MUCH = 1 << 14 };
-    bool counts = c->control && c->control->max_points;
+    bool counts = c->plan && c->plan->control && c->plan->control->max_points;
     c->work += n + START;
     if (c->work < MUCH && !counts && !tsm_account_alarmed())
         return TSM_OK;
     c->work = 0;
-    return tsm_control_check(c->control, n, err);
+    return tsm_count_points(c->plan, n, err);
 }
 
 int tsm_cursor_next(struct tsm_cursor *c, struct tsm_err *err)

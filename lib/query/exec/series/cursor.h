@@ -5,8 +5,8 @@
 #ifndef TSM_QUERY_CURSOR_H
 #define TSM_QUERY_CURSOR_H
 
-#include "query/context/control.h"
 #include "query/expr/eval.h"
+#include "query/plan/plan.h"
 #include "store/read/scan.h"
 
 struct tsm_cursor { /* reusable, one per thread */
@@ -24,13 +24,16 @@ struct tsm_cursor { /* reusable, one per thread */
     size_t n, pos; /* n 0: the end */
     void *converted;
     size_t cap;
-    /* checked now and then, so that a query can be ended; set it after tsm_cursor_init(). NULL:
-     * none */
-    struct tsm_query_control *control;
+    const struct tsm_plan *plan; /* for tsm_count_points(); if NULL, nothing is counted */
     size_t work;
 };
 
-void tsm_cursor_init(struct tsm_cursor *c);
+/* Counts n values toward max-select-point, as tsm_control_check() does. A speculative pass may read
+ * values twice, so it has a separate count. Beyond the limit it gets TSM_ELIMIT and must give up;
+ * the general path then decides whether the query reads too much. */
+int tsm_count_points(const struct tsm_plan *p, uint64_t n, struct tsm_err *err);
+
+void tsm_cursor_init(struct tsm_cursor *c, const struct tsm_plan *plan);
 void tsm_cursor_release(struct tsm_cursor *c);
 
 /* Starts reading and loads the first batch. */

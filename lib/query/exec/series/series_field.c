@@ -106,10 +106,8 @@ static int load_towards(struct tsm_series_field *f, int64_t t, struct tsm_err *e
     int code;
     if (borrow(f, t))
         return TSM_OK;
-    if (!c->scan) {
-        tsm_cursor_init(c);
-        c->control = f->plan->control;
-    }
+    if (!c->scan)
+        tsm_cursor_init(c, f->plan);
     if (f->begun && !f->borrows && (u->evicted || !is_far(c, t))) {
         code = tsm_cursor_next(c, err);
     } else {
@@ -140,13 +138,13 @@ int tsm_series_field_seek(struct tsm_series_field *f, int64_t t, struct tsm_err 
 
 /* ---- fields that are read again and again ---------------------------------------------------- */
 
-/* Its cursor has no control: max-select-point has counted these values before. */
+/* Its cursor has no plan: max-select-point has counted these values before. */
 static int keep_decoded(struct tsm_series_field *f, size_t sharers, struct tsm_err *err)
 {
     struct tsm_decoded_field *k = f->kept;
     struct tsm_cursor c;
     uint64_t bytes = 0;
-    tsm_cursor_init(&c);
+    tsm_cursor_init(&c, NULL);
     tsm_values_reset(&k->values, f->type, 0);
     int code = tsm_cursor_start(&c, f->unit->shard, key_of(f), f->type, k->asked.tmin,
                                 k->asked.tmax, err);

@@ -7,6 +7,7 @@
 #include "query/exec/series/series_rows.h"
 
 #include "base/alloc.h"
+#include "query/exec/run.h"
 #include "query/exec/series/filter_spans.h"
 #include "query/exec/series/idle_fields.h"
 #include "query/exec/series/series_field.h"
@@ -126,11 +127,11 @@ static bool note_read(void *ctx, const struct tsm_expr *e)
 
 /* ---- the reader ------------------------------------------------------------------------------ */
 
-struct tsm_row_reader *tsm_row_reader_new(const struct tsm_plan *p,
+struct tsm_row_reader *tsm_row_reader_new(const struct tsm_run *run,
                                           const struct tsm_expr_program *const *programs)
 {
     struct tsm_row_reader *r = tsm_calloc(1, sizeof *r);
-    r->p = p;
+    const struct tsm_plan *p = r->p = run->plan;
     r->space = tsm_program_space_new();
     r->open = tsm_realloc_array(NULL, p->nfields + 1, sizeof *r->open);
     r->makers = tsm_realloc_array(NULL, p->nfields + 1, sizeof(struct tsm_series_field *));
@@ -143,7 +144,9 @@ struct tsm_row_reader *tsm_row_reader_new(const struct tsm_plan *p,
     r->filters = tsm_calloc(p->nfilters + 1, sizeof *r->filters);
     for (size_t f = 1; f < p->nfilters; f++) {
         r->filters[f].program = programs[f];
-        r->filters[f].demand = tsm_demand_new(&r->arena, p, p->filters[f]);
+        if (tsm_strategy_allows(run, TSM_USE_BLOCK_PRUNING))
+            r->filters[f].demand = tsm_demand_new(&r->arena, p, p->filters[f]);
+        tsm_strategy_note(run, TSM_USE_BLOCK_PRUNING, r->filters[f].demand != NULL);
         tsm_expr_walk(p->filters[f], note_read, &(struct noting){r, &r->filters[f]});
     }
     r->t[0] = tsm_alloc(TSM_BATCH_ROWS * sizeof **r->t);

@@ -15,11 +15,12 @@
 
 #define TSM_NO_DRIVER SIZE_MAX
 
+struct tsm_run;
 struct tsm_row_reader; /* one per thread */
 
 /* programs: those of the plan's filters, NULL for TSM_NO_FILTER. Their inputs are the columns of a
  * batch. */
-struct tsm_row_reader *tsm_row_reader_new(const struct tsm_plan *p,
+struct tsm_row_reader *tsm_row_reader_new(const struct tsm_run *run,
                                           const struct tsm_expr_program *const *programs);
 void tsm_row_reader_free(struct tsm_row_reader *r); /* NULL is allowed */
 

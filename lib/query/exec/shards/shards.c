@@ -101,7 +101,9 @@ int tsm_shards_find_values(struct tsm_run *r, struct tsm_operator *states, bool 
                            struct tsm_err *err)
 {
     struct tsm_state_fold f = {.op.take = tsm_state_fold_take, .r = r};
-    int code = tsm_shards_may_skip(r) ? TSM_OK : tsm_plan_complete(r->plan, err);
+    r->plan->speculative = r->formulas != NULL; /* the outer SELECT can fall back on rows */
+    int code = tsm_strategy_allows(r, TSM_USE_SHARD_PRUNING) ? TSM_OK
+                                                             : tsm_plan_complete(r->plan, err);
     *answered = false;
     if (!code && !r->plan->partial)
         code = tsm_shards_summaries(r, states ? states : &f.op, answered, err);
@@ -113,6 +115,7 @@ int tsm_shards_read(struct tsm_run *r, struct tsm_operator *next, struct tsm_err
 {
     if (r->nested)
         number_series(r);
+    tsm_strategy_note(r, TSM_USE_METER_SCAN, r->c->meter != NULL);
     return r->c->meter ? tsm_meter_shards(r, next, err) : tsm_shards_rows(r, next, err);
 }
 
@@ -124,14 +127,6 @@ static int shards_rows(const struct tsm_select_source *s, struct tsm_run *r,
     return code ? code : tsm_shards_read(r, next, err);
 }
 
-static int shards_fold(const struct tsm_select_source *s, struct tsm_run *r, struct tsm_err *err)
-{
-    bool answered;
-    (void)s;
-    int code = tsm_shards_find_values(r, NULL, &answered, err);
-    return answered || code ? code : tsm_shards_fold(r, NULL, err);
-}
-
 static int shards_states(const struct tsm_select_source *s, struct tsm_run *r,
                          struct tsm_operator *next, struct tsm_err *err)
 {
@@ -139,6 +134,11 @@ static int shards_states(const struct tsm_select_source *s, struct tsm_run *r,
     (void)s;
     int code = tsm_shards_find_values(r, next, &answered, err);
     return answered || code ? code : tsm_shards_fold(r, next, err);
+}
+
+static int shards_fold(const struct tsm_select_source *s, struct tsm_run *r, struct tsm_err *err)
+{
+    return shards_states(s, r, NULL, err);
 }
 
 const struct tsm_select_source *tsm_source_shards(void)

@@ -46,7 +46,7 @@ struct worker {
     size_t series;                /* its number in the wave */
     unsigned thread;
     size_t contests, outdone; /* keys of the task: see is_outdone() */
-    unsigned rounds;          /* for tsm_control_round() */
+    size_t uncounted;         /* values: see count_skimmed() */
     struct tsm_err *err;
 };
 
@@ -278,6 +278,15 @@ static size_t regular_run(int64_t t, uint64_t step, size_t n, int64_t end, size_
     return (room - 1) / step + 1;
 }
 
+/* Counts values that bypass the cursor. They are collected, since all threads share the count. */
+static int count_skimmed(struct worker *k, size_t n, struct tsm_err *err)
+{
+    enum { MANY = 1 << 14 };
+    n += k->uncounted;
+    k->uncounted = n < MANY && !tsm_account_alarmed() ? n : 0;
+    return k->uncounted ? TSM_OK : tsm_count_points(k->w->a->r->plan, n, err);
+}
+
 /* As feed(), if all calls fold. The borders of intervals are computed, not searched. */
 static int feed_regular(void *ctx, const struct tsm_regular *r, bool *taken, struct tsm_err *err)
 {
@@ -286,8 +295,7 @@ static int feed_regular(void *ctx, const struct tsm_regular *r, bool *taken, str
     size_t size = tsm_value_size(r->type);
     struct piece p = {0};
     *taken = r->type == a->calls[k->first].type;
-    k->rounds += (unsigned)r->n / 4;
-    int code = tsm_control_round(a->r->plan->control, &k->rounds, err);
+    int code = count_skimmed(k, *taken ? r->n : 0, err);
     for (size_t i = 0, n = 0; *taken && i < r->n && !code; i += n) {
         int64_t t = (int64_t)((uint64_t)r->first + i * r->step);
         const char *v = (const char *)r->v + i * size;
@@ -326,16 +334,15 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
 {
     struct worker *k = ctx;
     const struct tsm_agg *a = k->w->a;
-    int code = TSM_OK;
-    (void)err;                     /* it is k->err */
-    if (a->calls[k->first].best) { /* top() and bottom() only need blocks with better points */
-        const struct tsm_agg_top_k *top_k = &k->top_ks[k->first];
-        *taken = tmax < top_k->end && tsm_agg_best_beats(&top_k->best, tmin, s);
+    const struct tsm_agg_top_k *top_k = &k->top_ks[k->first];
+    bool best = a->calls[k->first].best; /* top() and bottom() need only better points */
+    *taken = best ? tmax < top_k->end && tsm_agg_best_beats(&top_k->best, tmin, s)
+                  : is_summary_enough(ctx, tmin, tmax, s);
+    if (!tsm_strategy_note(a->r, TSM_USE_BLOCK_SUMMARIES, *taken))
         return TSM_OK;
-    }
-    *taken = is_summary_enough(ctx, tmin, tmax, s);
-    if (!*taken || k->w->rank)
-        return TSM_OK;
+    int code = count_skimmed(k, s->n, err);
+    if (best || k->w->rank)
+        return code;
     struct piece piece = piece_at(k, tmin);
     for (uint32_t c = k->first; c != UINT32_MAX && !piece.left_out && !code; c = k->w->next[c]) {
         struct tsm_partial *p = NULL;
@@ -371,17 +378,15 @@ static bool reads_rows(const struct worker *k, const struct tsm_unit *u, size_t 
            (u->series[s].filter != TSM_NO_FILTER && !k->by_table);
 }
 
-/* Whether summaries may be used for the calls that read the same values as `first`. If the points
- * of a query are limited, each value must be counted. */
+/* Whether summaries may be used for the calls that read the same values as `first`. */
 static bool may_skim(const struct worker *k, const struct tsm_unit *u, size_t s)
 {
     const struct tsm_agg_wave *w = k->w;
     uint32_t first = k->first;
     const struct tsm_agg_call *calls = w->a->calls;
     uint32_t key = u->keys[s * w->a->r->plan->nfields + calls[first].field];
-    const struct tsm_query_control *control = w->a->r->plan->control;
     if (reads_rows(k, u, s) || tsm_shard_key_type(u->shard, key) != calls[first].type ||
-        (control && control->max_points))
+        !tsm_strategy_allows(w->a->r, TSM_USE_BLOCK_SUMMARIES))
         return false;
     if (calls[first].best || w->rank)
         return w->next[first] == UINT32_MAX && tsm_type_is_number(calls[first].type);
@@ -567,8 +572,7 @@ static bool only_counts(const struct tsm_agg_wave *w, const struct tsm_unit *u, 
                         uint32_t first)
 {
     const struct tsm_agg *a = w->a;
-    if (a->r->c->interval || tsm_has_formulas_or_parts(a->r) ||
-        u->series[s].filter != TSM_NO_FILTER)
+    if (!tsm_strategy_allows(a->r, TSM_USE_INDEX_COUNT) || u->series[s].filter != TSM_NO_FILTER)
         return false;
     for (uint32_t c = first; c != UINT32_MAX; c = w->next[c])
         if (tsm_function_row(a->calls[c].fn)->accumulator != TSM_ACC_COUNT ||
@@ -608,14 +612,15 @@ static bool is_outdone(struct worker *k, const struct tsm_agg_member *m, uint32_
     enum { MANY = 32 };
     const struct tsm_agg *a = k->w->a;
     if (!a->r->c->interval || m->n < MANY || k->w->per < MANY ||
-        k->contests > 2 * k->outdone + MANY * a->ncalls)
+        k->contests > 2 * k->outdone + MANY * a->ncalls ||
+        !tsm_strategy_allows(a->r, TSM_USE_SERIES_PRUNING))
         return false;
     k->contests++;
     for (uint32_t c = k->first; c != UINT32_MAX; c = k->w->next[c])
         if (!tsm_agg_is_outdone(k->w, m, key, &a->calls[c], &k->dense[c]))
             return false;
     k->outdone++;
-    return true;
+    return tsm_strategy_note(a->r, TSM_USE_SERIES_PRUNING, true);
 }
 
 static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t s)
@@ -637,6 +642,7 @@ static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t 
             continue;
         begin_reading(k, u, s, (uint32_t)c);
         if (only_counts(k->w, u, s, k->first)) {
+            tsm_strategy_note(a->r, TSM_USE_INDEX_COUNT, true);
             code = count_only(k, u, s, field);
             continue;
         }
@@ -752,13 +758,16 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
         if (!code)
             note_parts(&k, i - from);
     }
-    for (size_t c = 0; c < a->ncalls; c++)
+    for (size_t c = 0; c < a->ncalls; c++) {
+        tsm_strategy_note(a->r, TSM_USE_BLOCK_AGGREGATION, a->calls[c].method == TSM_AGG_FOLD);
+        tsm_strategy_note(a->r, TSM_USE_BUFFERED_AGGREGATION, task->states[c].v != NULL);
+        tsm_strategy_note(a->r, TSM_USE_TOP_K, k.top_ks[c].best.points != NULL);
         shrink(w, &a->calls[c], &task->states[c]);
-    for (size_t c = 0; c < a->ncalls; c++)
         tsm_agg_top_k_release(&k.top_ks[c]);
+    }
     tsm_free(k.top_ks);
     tsm_free(k.starts);
-    return code;
+    return code ? code : tsm_count_points(a->r->plan, k.uncounted, err);
 }
 
 /* Fetches the blocks that read_series() will read. The first series that has the field stands for

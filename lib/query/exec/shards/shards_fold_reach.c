@@ -309,32 +309,25 @@ static int search_task(void *ctx, size_t number, unsigned thread, void **slot, s
     return code;
 }
 
-static bool may_stop_early(const struct tsm_agg *a)
-{
-    const struct tsm_run *r = a->r;
-    /* Where groups share an answer, LIMIT counts anew at each change of the group. The values read
-     * here would count toward max-select-point. */
-    if (!r->c->interval || !r->c->stmt->limit || r->plan->outer || r->plan->grouped ||
-        r->c->months.length || r->c->carry || r->c->strict ||
-        (r->plan->control && r->plan->control->max_points))
-        return false;
-    for (size_t c = 0; c < a->ncalls; c++)
-        if (a->calls[c].method != TSM_AGG_NONE && points_needed(r->c, &a->calls[c]))
-            return true;
-    return false;
-}
-
 int tsm_agg_find_reach(struct tsm_agg *a, struct tsm_err *err)
 {
-    const struct tsm_plan *plan = a->r->plan;
-    if (!may_stop_early(a))
+    struct tsm_plan *plan = a->r->plan;
+    bool bounded = false;
+    for (size_t c = 0; c < a->ncalls; c++)
+        bounded |= a->calls[c].method != TSM_AGG_NONE && points_needed(a->r->c, &a->calls[c]);
+    if (!bounded || !tsm_strategy_allows(a->r, TSM_USE_INTERVAL_LIMIT))
         return TSM_OK;
     struct search s = {a, tsm_realloc_array(NULL, plan->ngroups * plan->nfields, sizeof *s.reach)};
     struct tsm_parallel p = {.jobs = a->r->jobs,
                              .tasks = (plan->ngroups + GROUPS - 1) / GROUPS,
                              .ctx = &s,
                              .work = search_task};
+    plan->speculative = true;
     int code = tsm_parallel_run(&p, err);
-    a->reach = s.reach;
-    return code;
+    plan->speculative = false;
+    if (tsm_strategy_note(a->r, TSM_USE_INTERVAL_LIMIT, !code))
+        a->reach = s.reach;
+    else
+        tsm_free(s.reach);
+    return code == TSM_ELIMIT ? TSM_OK : code;
 }

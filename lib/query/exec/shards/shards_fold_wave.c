@@ -174,13 +174,11 @@ static uint64_t count_steps(struct tsm_agg_span s, int64_t step)
     return s.min > s.max ? 0 : ((uint64_t)s.max - (uint64_t)s.min) / (uint64_t)step;
 }
 
-/* Under max-select-point everything is read the plain way. */
 static bool table_pays(const struct tsm_agg_wave *w, uint64_t pieces, struct tsm_agg_span s)
 {
     enum { PIECE_BYTES = 256 }; /* with room for the rest */
-    const struct tsm_query_control *control = w->a->r->plan->control;
-    return pieces <= w->most / PIECE_BYTES && !(control && control->max_points) &&
-           has_values_for(w, pieces, s);
+    return pieces <= w->most / PIECE_BYTES &&
+           tsm_strategy_allows(w->a->r, TSM_USE_INTERVAL_TABLE) && has_values_for(w, pieces, s);
 }
 
 /* A point costs an outer SELECT more than a row. */
@@ -206,6 +204,7 @@ static int make_table(struct tsm_agg_wave *w, struct tsm_agg_span s, int64_t ste
     int code = table_pays(w, count_steps(s, step), s)
                    ? tsm_interval_bounds_make(b, r, s.min, s.max, err)
                    : TSM_OK;
+    tsm_strategy_note(r, TSM_USE_INTERVAL_TABLE, b->pieces != NULL);
     atomic_fetch_add(&w->bytes, b->cap * sizeof *b->pieces + b->capslots * sizeof *b->times);
     /* The values of a date part come again and again, so only dense arrays bound its points. */
     return !code && r->c->nparts && (!b->pieces || b->nslots > MOST_WINDOWS) ? tsm_needs_rows(err)

@@ -50,20 +50,21 @@ static int count_passing(struct counter *k, const struct tsm_unit *u, size_t s, 
 {
     struct tsm_plan *p = k->r->plan;
     if (u->evicted || u->nsets > MOST_FILTERED || enough > MOST_FILTERED ||
-        p->nfilters > MOST_FILTERS || k->misses == MOST_MISSES ||
-        (p->control && p->control->max_points))
+        p->nfilters > MOST_FILTERS || k->misses == MOST_MISSES)
         return TSM_OK;
     if (k->nfilters != p->nfilters) {
         tsm_row_reader_free(k->reader);
-        k->reader = tsm_row_reader_new(p, tsm_filter_programs(p));
+        k->reader = tsm_row_reader_new(k->r, tsm_filter_programs(p));
         k->nfilters = p->nfilters;
     }
+    p->speculative = true;
     int code = tsm_row_reader_start(k->reader, u, s, NULL, field, k->r->c->tmin, k->r->c->tmax,
                                     err);
     for (struct tsm_batch b = {.n = 1}; !code && b.n && *rows < enough; *rows += b.n)
         code = tsm_row_reader_next(k->reader, &b, err);
-    k->misses = *rows ? 0 : k->misses + 1;
-    return code;
+    p->speculative = false;
+    k->misses = code == TSM_ELIMIT ? MOST_MISSES : *rows ? 0 : k->misses + 1;
+    return code == TSM_ELIMIT ? TSM_OK : code;
 }
 
 static int count(struct tsm_plan_needs *needs, const struct tsm_unit *u, size_t s, size_t field,
@@ -87,32 +88,6 @@ static int count(struct tsm_plan_needs *needs, const struct tsm_unit *u, size_t 
 }
 
 /* ---- what is needed -------------------------------------------------------------------------- */
-
-static bool is_end(const struct tsm_call *c)
-{
-    return (c->fn == TSM_FN_FIRST || c->fn == TSM_FN_LAST) && !c->nsteps && !c->before &&
-           !c->has_from && !c->meter;
-}
-
-static bool needs_only_ends(const struct tsm_run *r)
-{
-    const struct tsm_query_control *control = r->plan->control;
-    /* A row that was counted must be given, and max-select-series counts in every shard. */
-    if (r->q->damage.skip || (control && control->max_series) || r->c->meter)
-        return false;
-    if (r->shape->ncalls == 0)
-        return r->c->stmt->limit && r->nsources == 1 && !tsm_limits_each_series(r);
-    for (size_t i = 0; i < r->shape->ncalls; i++)
-        if (!is_end(&r->shape->calls[i]))
-            return false;
-    return !r->c->interval && !r->c->nparts && !r->formulas && r->c->fill != TSM_FILL_NUMBER;
-}
-
-/* SLIMIT chooses among the series of each shard, so the same series may count in one shard only. */
-bool tsm_shards_may_skip(const struct tsm_run *r)
-{
-    return !r->slimit && !r->soffset && (r->shape->condition || needs_only_ends(r));
-}
 
 static struct tsm_plan_end end_of_rows(struct tsm_run *r)
 {
@@ -141,11 +116,12 @@ static void find_ends(struct tsm_run *r, struct tsm_plan_needs *needs)
 int tsm_shards_list_needed(struct tsm_run *r, struct tsm_err *err)
 {
     struct counter k = {.needs = {.tmin = r->c->tmin, .tmax = r->c->tmax, .count = count}, .r = r};
-    if (needs_only_ends(r))
+    if (tsm_needs_only_ends(r))
         find_ends(r, &k.needs);
-    r->plan->needs = tsm_shards_may_skip(r) ? &k.needs : NULL;
+    r->plan->needs = tsm_strategy_allows(r, TSM_USE_SHARD_PRUNING) ? &k.needs : NULL;
     int code = tsm_plan_series(r->plan, r->shape->condition, r->slimit, r->soffset, err);
     r->plan->needs = NULL;
+    tsm_strategy_note(r, TSM_USE_SHARD_PRUNING, r->plan->pruned);
     tsm_row_reader_free(k.reader);
     tsm_scan_free(k.scan);
     return code;

@@ -6,8 +6,6 @@
 
 #include "query/exec/run.h"
 
-/* Returns true if r's condition, LIMIT, first() or last() may allow shards to be skipped. */
-bool tsm_shards_may_skip(const struct tsm_run *r);
 /* Calls tsm_plan_series() for r, leaving out the shards that cannot change r's result. */
 int tsm_shards_list_needed(struct tsm_run *r, struct tsm_err *err);
 

@@ -9,7 +9,6 @@
 
 #include "base/alloc.h"
 #include "base/sort.h"
-#include "query/exec/row_fill.h"
 #include "query/expr/heap.h"
 #include "store/read/live.h"
 #include "base/banned.h"
@@ -144,6 +143,7 @@ static int read_stretch(struct tsm_best_rows *b, const struct stretch *s, struct
 {
     const struct tsm_unit *u = &b->r->plan->units[s->best.series >> 32];
     bool any = false;
+    b->r->plan->speculative = true;
     int code = tsm_row_reader_start(b->reader, u, (uint32_t)s->best.series, NULL, b->field,
                                     s->best.t, s->tmax, err);
     while (!code && b->known) {
@@ -154,10 +154,13 @@ static int read_stretch(struct tsm_best_rows *b, const struct stretch *s, struct
         add_rows(b, &batch, s->best.series);
         any = true;
     }
-    if (u->series[(uint32_t)s->best.series].filter != TSM_NO_FILTER)
+    b->r->plan->speculative = false;
+    if (code == TSM_ELIMIT)
+        b->patience = 0;
+    else if (u->series[(uint32_t)s->best.series].filter != TSM_NO_FILTER)
         b->patience += any ? 1 : -1;
     b->known = b->known && b->patience > 0;
-    return code;
+    return code == TSM_ELIMIT ? TSM_OK : code;
 }
 
 static int read_stretches(struct tsm_best_rows *b, struct tsm_err *err)
@@ -272,7 +275,7 @@ int tsm_best_rows_find(struct tsm_best_rows *b, const struct tsm_plan_group *g, 
     }
     code = code ? code : read_stretches(b, err);
     b->known = b->known && !code && b->n >= b->needed; /* else rows without a value count, too */
-    if (b->known) {
+    if (tsm_strategy_note(b->r, TSM_USE_TOP_N_ROWS, b->known)) {
         cut_rows(b);
         mark_ties(b);
         tsm_sort(b->rows, b->n, sizeof *b->rows, by_series);
@@ -331,20 +334,6 @@ size_t tsm_best_rows_keep(const struct tsm_best_rows *b, struct tsm_raw_input *i
 
 /* ---- the SELECT ------------------------------------------------------------------------------ */
 
-/* The field by whose stored numbers all rows of each group are sorted first; or NULL. */
-static const struct tsm_aux *sorted_field(const struct tsm_run *r)
-{
-    const struct tsm_shape *s = r->shape;
-    if (!r->c->result || r->c->result->having || !s->result.first_key || tsm_row_fill_asked(r) ||
-        r->series.ndims != r->plan->ndimensions)
-        return NULL;
-    const struct tsm_out_column *column = &s->columns[s->result.first_key];
-    if (column->program || column->input >= s->naux)
-        return NULL;
-    const struct tsm_aux *a = &s->aux[column->input];
-    return a->index != SIZE_MAX && tsm_type_is_number(a->vec) && a->vec == column->type ? a : NULL;
-}
-
 static size_t fitting(const struct tsm_run *r, size_t size, size_t most)
 {
     size_t fit = r->memory / MEMORY_SHARE / size;
@@ -353,11 +342,11 @@ static size_t fitting(const struct tsm_run *r, size_t size, size_t most)
 
 struct tsm_best_rows *tsm_best_rows_new(const struct tsm_run *r)
 {
-    const struct tsm_aux *field = sorted_field(r);
-    const struct tsm_result_clauses *c = r->c->result;
-    /* Under max-select-point values would count twice. */
-    if (!field || !c->written->limit || (r->plan->control && r->plan->control->max_points))
+    if (!tsm_strategy_allows(r, TSM_USE_TOP_N_ROWS))
         return NULL;
+    const struct tsm_shape *s = r->shape;
+    const struct tsm_aux *field = &s->aux[s->columns[s->result.first_key].input];
+    const struct tsm_result_clauses *c = r->c->result;
     uint64_t needed = (uint64_t)c->written->limit + (uint64_t)c->written->offset;
     size_t most_rows = fitting(r, 2 * sizeof(struct row), MOST_ROWS);
     if (needed > most_rows)
@@ -365,7 +354,7 @@ struct tsm_best_rows *tsm_best_rows_new(const struct tsm_run *r)
     struct tsm_best_rows *b = tsm_alloc(sizeof *b);
     *b = (struct tsm_best_rows){
         .r = r,
-        .reader = tsm_row_reader_new(r->plan, r->filters),
+        .reader = tsm_row_reader_new(r, r->filters),
         .field = field->index,
         .type = field->vec,
         .descending = c->keys[0].descending,

@@ -124,6 +124,7 @@ static int count_rows(struct loading *g, struct tsm_raw_store *st, size_t n)
 static int append_sparse(struct loading *g, struct tsm_raw_store *st, const int64_t *t,
                          struct tsm_sparse_input in)
 {
+    tsm_strategy_note(g->l->r, TSM_USE_SPARSE_ROWS, true);
     tsm_sparse_rows_add(&st->sparse, in);
     TSM_GROW(st->t, st->sparse.n, st->cap);
     memcpy(st->t + st->n, t + in.from, (in.to - in.from) * sizeof *t);
@@ -140,9 +141,8 @@ static int append_part(struct loading *g, struct tsm_raw_store *st, const struct
                        size_t from, size_t to)
 {
     struct tsm_sparse_input in = {b->columns, g->l->wanted, b->present, b->npresent, from, to};
-    bool only_appends = !g->l->most && !g->l->r->c->descending;
-    if (st->sparse.n ||
-        (st->n == 0 && only_appends && tsm_sparse_rows_are_cheaper(in, g->l->nwanted, g->l->tight)))
+    if (st->sparse.n || (st->n == 0 && tsm_strategy_allows(g->l->r, TSM_USE_SPARSE_ROWS) &&
+                         tsm_sparse_rows_are_cheaper(in, g->l->nwanted, g->l->tight)))
         return append_sparse(g, st, b->t, in);
     size_t n = to - from;
     reserve(g, st, st->n + n);
@@ -476,7 +476,7 @@ static int load_task(void *ctx, size_t number, unsigned thread, void **slot, str
     struct task task = g->tasks[number];
     (void)slot;
     if (!l->readers[thread])
-        l->readers[thread] = tsm_row_reader_new(l->r->plan, l->r->filters);
+        l->readers[thread] = tsm_row_reader_new(l->r, l->r->filters);
     int code = TSM_OK;
     while (task.count && !code) {
         struct tsm_raw_segment *seg = g->due[task.segment];

@@ -86,8 +86,7 @@ int tsm_agg_give_values(const struct tsm_agg_reducer *k, uint32_t group, struct 
                         struct tsm_err *err)
 {
     struct giving g = {.group = group, .k = *k, .next = next, .err = err};
-    tsm_cursor_init(&g.cursor);
-    g.cursor.control = k->r->plan->control;
+    tsm_cursor_init(&g.cursor, k->r->plan);
     int code = give_list(&g, s, origins);
     tsm_cursor_release(&g.cursor);
     return code;
@@ -127,8 +126,7 @@ int tsm_agg_give_states(const struct tsm_agg_wave *w, size_t from, size_t to,
     struct giving g = {.group = w->members[from].group, .next = next, .err = err};
     g.k = (struct tsm_agg_reducer){
         .r = r, .w = w, .from = from, .to = to, .descending = r->c->descending};
-    tsm_cursor_init(&g.cursor);
-    g.cursor.control = r->plan->control;
+    tsm_cursor_init(&g.cursor, r->plan);
     int code = TSM_OK;
     for (g.k.call = 0; g.k.call < w->a->ncalls && !code; g.k.call++) {
         g.k.c = &w->a->calls[g.k.call];

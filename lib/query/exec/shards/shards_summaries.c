@@ -16,7 +16,6 @@
 #include "base/time.h"
 #include "format/series_key.h"
 #include "format/summary_record.h"
-#include "query/exec/formulas.h"
 #include "query/exec/aggregate/state.h"
 #include "store/read/tag_groups.h"
 #include "base/banned.h"
@@ -40,7 +39,8 @@ struct points {
 struct field {
     size_t number; /* in the plan */
     enum tsm_type type;
-    uint32_t at; /* among the fields that the file has of the measurement; NO_FIELD */
+    bool counted; /* a function other than count() reads it */
+    uint32_t at;  /* among the fields that the file has of the measurement; NO_FIELD */
 };
 enum { NO_FIELD = UINT32_MAX };
 
@@ -49,8 +49,9 @@ struct summaries {
     size_t ncalls;
     struct field *fields;
     size_t nfields;
-    struct points all; /* by the numbers of r->groups */
-    uint64_t read;     /* bytes of files, which are mapped */
+    struct points all;    /* by the numbers of r->groups */
+    uint64_t read;        /* bytes of files, which are mapped */
+    atomic_ullong values; /* for max-select-point, which exempts count() */
 };
 
 /* What a file has of a measurement, with or without tags. */
@@ -83,23 +84,6 @@ static void reserve_points(struct points *p, size_t n)
 }
 
 /* ---- whether summaries are enough ------------------------------------------------------------ */
-
-static bool is_simple(const struct tsm_run *r)
-{
-    const struct tsm_query_control *control = r->plan->control;
-    if (r->nested || r->nsources > 1 || r->shape->condition || r->shape->naux || r->slimit ||
-        r->soffset || r->c->interval || tsm_has_formulas_or_parts(r) ||
-        (control && (control->max_points || control->max_series)))
-        return false;
-    for (size_t i = 0; i < r->shape->ncalls; i++) {
-        const struct tsm_call *c = &r->shape->calls[i];
-        if (c->index == SIZE_MAX || c->count_distinct ||
-            tsm_accumulator_of(c->fn)->summary != TSM_USES_TOTALS ||
-            !tsm_function_takes(c->fn, tsm_type_of(c->arg)))
-            return false;
-    }
-    return true;
-}
 
 static bool is_outside(const struct tsm_reader *f, const struct tsm_compiled *c)
 {
@@ -156,7 +140,7 @@ static size_t find_key(const struct part *x, const struct field *f, uint32_t fro
 
 /* Adds the blocks of a key to the points of a group. False: a summary is not enough. */
 static bool add_key(const struct part *x, const struct field *f, size_t key, size_t group,
-                    struct points *to)
+                    struct points *to, uint64_t *values)
 {
     const struct summaries *s = x->s;
     struct tsm_summary block;
@@ -164,6 +148,7 @@ static bool add_key(const struct part *x, const struct field *f, size_t key, siz
         left = tsm_reader_skim(x->file, key, i, &block);
         if (left == 0)
             return false;
+        *values += f->counted ? block.n : 0;
         for (size_t c = 0; c < s->ncalls; c++) {
             const struct tsm_call *call = &s->r->shape->calls[c];
             if (call->index != f->number)
@@ -184,6 +169,7 @@ static int read_series(void *ctx, size_t task, unsigned thread, void **slot, str
     const struct tsm_reader *f = x->file;
     uint32_t i = (uint32_t)(task * SERIES), end = i + SERIES, from, to;
     bool sound = true;
+    uint64_t values = 0;
     (void)slot;
     if (end > x->m.nseries)
         end = x->m.nseries;
@@ -193,9 +179,11 @@ static int read_series(void *ctx, size_t task, unsigned thread, void **slot, str
         for (size_t k = 0; k < x->s->nfields && sound; k++) {
             size_t key = find_key(x, &x->s->fields[k], from, to);
             if (key != SIZE_MAX)
-                sound = add_key(x, &x->s->fields[k], key, x->groups.of[i], &x->points[thread]);
+                sound = add_key(x, &x->s->fields[k], key, x->groups.of[i], &x->points[thread],
+                                &values);
         }
     }
+    atomic_fetch_add(&x->s->values, values);
     if (x->large && task % KEPT == KEPT - 1)
         tsm_map_forget(&f->map, 0, f->map.size);
     return code || sound ? code : tsm_err_set(err, TSM_ECORRUPT, "%s: damaged", f->path);
@@ -370,7 +358,8 @@ static void list_fields(struct summaries *s)
         while (i < s->nfields && s->fields[i].number != call->index)
             i++;
         if (i == s->nfields)
-            s->fields[s->nfields++] = (struct field){call->index, tsm_type_of(call->arg), 0};
+            s->fields[s->nfields++] = (struct field){call->index, tsm_type_of(call->arg), false, 0};
+        s->fields[i].counted |= call->fn != TSM_FN_COUNT;
     }
 }
 
@@ -379,7 +368,7 @@ int tsm_shards_summaries(struct tsm_run *r, struct tsm_operator *next, bool *ans
 {
     struct summaries s = {.r = r, .ncalls = r->shape->ncalls};
     struct tsm_err why = {0};
-    bool enough = is_simple(r);
+    bool enough = tsm_strategy_allows(r, TSM_USE_FILE_SUMMARIES);
     for (size_t i = 0; i < r->plan->nunits && enough; i++)
         enough = are_independent(r->plan->units[i].shard, r->c) &&
                  !r->plan->units[i].measurement->hidden;
@@ -392,6 +381,7 @@ int tsm_shards_summaries(struct tsm_run *r, struct tsm_operator *next, bool *ans
     int code = TSM_OK;
     for (size_t i = 0; i < r->plan->nunits && !code; i++)
         code = add_unit(&s, &r->plan->units[i], &why);
+    code = code ? code : tsm_count_points(r->plan, s.values, &why);
     *answered = code != TSM_ENOTFOUND && code != TSM_ECORRUPT;
     if (*answered && code)
         *err = why;
@@ -399,7 +389,7 @@ int tsm_shards_summaries(struct tsm_run *r, struct tsm_operator *next, bool *ans
         tsm_unit_find_readable(&r->plan->units[i], r->plan);
         r->plan->units[i].nseries = 1; /* there is something */
     }
-    if (*answered && !code)
+    if (tsm_strategy_note(r, TSM_USE_FILE_SUMMARIES, *answered && !code))
         code = give_all(&s, next, err);
     tsm_free(s.fields);
     release_points(&s.all);

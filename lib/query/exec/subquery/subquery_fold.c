@@ -191,6 +191,7 @@ int tsm_subquery_fold(struct tsm_run *r, const struct tsm_select_source *source,
     tsm_free(k.values);
     tsm_free(k.points);
     tsm_arena_release(&k.text);
+    tsm_strategy_note(r, TSM_USE_SUBQUERY_FLATTENING, k.given != 0);
     k.op.take = take_rows;
     if (code == TSM_ELIMIT && !k.failed)
         return rows(r, k.given ? &k.op : next, err);

@@ -6,52 +6,8 @@
 
 #include "base/alloc.h"
 #include "query/exec/formulas.h"
-#include "query/exec/row_fill.h"
 #include "query/expr/functions.h"
 #include "base/banned.h"
-
-/* ---- which SELECTs qualify ------------------------------------------------------------------- */
-
-/* Whether each row depends on one stored row alone. */
-static bool gives_plain_rows(const struct tsm_run *b)
-{
-    const struct tsm_compiled *c = b->c;
-    return !b->subqueries && !b->shape->ncalls && !c->meter && !c->result && !c->stmt->limit &&
-           !c->stmt->offset && !b->slimit && !b->soffset && !tsm_row_fill_asked(b);
-}
-
-static bool folds_all_rows(const struct tsm_call *c, const struct tsm_run *b)
-{
-    return tsm_function_folds(c->fn) && !c->count_distinct && !c->meter && c->index != SIZE_MAX &&
-           c->before == b->before && c->before != TSM_ALL_BEFORE && !c->has_from;
-}
-
-static bool zones_differ(const struct tsm_zone *x, const struct tsm_zone *y)
-{
-    return x && y && !tsm_str_eq(tsm_zone_name(x), tsm_zone_name(y));
-}
-
-/* A request to another node has one zone, beside UTC, for all months and date parts. */
-static bool have_one_calendar(const struct tsm_run *r, const struct tsm_run *b)
-{
-    const struct tsm_zone *months = r->c->months.zone;
-    return !zones_differ(r->c->calendar, b->c->calendar) && !zones_differ(months, r->c->calendar) &&
-           !zones_differ(months, b->c->calendar);
-}
-
-static bool qualifies(const struct tsm_run *r)
-{
-    const struct tsm_query_control *control = r->q->opt->control;
-    const struct tsm_run *b = r->inner[0];
-    /* max-select-point counts the values of all columns, and each only once */
-    if (r->nsources != 1 || r->no_moments || !b || r->c->meter || r->shape->naux ||
-        !gives_plain_rows(b) || !have_one_calendar(r, b) || (control && control->max_points))
-        return false;
-    for (size_t i = 0; i < r->shape->ncalls; i++)
-        if (!folds_all_rows(&r->shape->calls[i], b))
-            return false;
-    return r->shape->ncalls > 0;
-}
 
 /* ---- formulas -------------------------------------------------------------------------------- */
 
@@ -238,7 +194,7 @@ static void set_dimensions(struct tsm_run *f, const struct tsm_run *r)
 
 struct tsm_run *tsm_subquery_plan_new(const struct tsm_run *r)
 {
-    if (!qualifies(r))
+    if (!tsm_strategy_allows(r, TSM_USE_SUBQUERY_FLATTENING))
         return NULL;
     const struct tsm_run *b = r->inner[0];
     struct tsm_run *f = tsm_alloc(sizeof *f);

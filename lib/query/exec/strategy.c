@@ -1,0 +1,212 @@
+/* query/exec/strategy.c: lists the optimizations, each with its condition on the statement. */
+#include "query/exec/strategy.h"
+
+#include <stdlib.h>
+
+#include "query/exec/formulas.h"
+#include "query/exec/row_fill.h"
+#include "query/expr/functions.h"
+#include "base/banned.h"
+
+/* ---- aggregates ------------------------------------------------------------------------------ */
+
+static bool folds_whole_range(const struct tsm_run *r)
+{
+    return !r->c->interval && !tsm_has_formulas_or_parts(r);
+}
+
+static bool summaries_suffice(const struct tsm_run *r)
+{
+    const struct tsm_query_control *control = r->plan->control;
+    if (r->nested || r->nsources > 1 || r->shape->condition || r->shape->naux || r->slimit ||
+        r->soffset || !folds_whole_range(r) || (control && control->max_series))
+        return false;
+    for (size_t i = 0; i < r->shape->ncalls; i++) {
+        const struct tsm_call *c = &r->shape->calls[i];
+        if (c->index == SIZE_MAX || c->count_distinct ||
+            tsm_accumulator_of(c->fn)->summary != TSM_USES_TOTALS ||
+            !tsm_function_takes(c->fn, tsm_type_of(c->arg)))
+            return false;
+    }
+    return true;
+}
+
+/* Where groups share a series of the result, LIMIT counts anew at each change of the group. */
+static bool limits_intervals(const struct tsm_run *r)
+{
+    return r->c->interval && r->c->stmt->limit && !r->plan->outer && !r->plan->grouped &&
+           !r->c->months.length && !r->c->carry && !r->c->strict;
+}
+
+/* Of equal points influxd's heap keeps the one that it got first, which other columns can reveal:
+ * see reduce_best(). With a LIMIT the heap only gets the first points. */
+static bool keeps_best_points(const struct tsm_run *r)
+{
+    return !r->c->stmt->limit && !r->c->stmt->offset && !(r->shape->naux && r->c->descending);
+}
+
+/* Whether each row depends on one stored row alone. */
+static bool gives_plain_rows(const struct tsm_run *b)
+{
+    const struct tsm_compiled *c = b->c;
+    return !b->subqueries && !b->shape->ncalls && !c->meter && !c->result && !c->stmt->limit &&
+           !c->stmt->offset && !b->slimit && !b->soffset && !tsm_row_fill_asked(b);
+}
+
+static bool folds_all_rows(const struct tsm_call *c, const struct tsm_run *b)
+{
+    return tsm_function_folds(c->fn) && !c->count_distinct && !c->meter && c->index != SIZE_MAX &&
+           c->before == b->before && c->before != TSM_ALL_BEFORE && !c->has_from;
+}
+
+static bool zones_differ(const struct tsm_zone *x, const struct tsm_zone *y)
+{
+    return x && y && !tsm_str_eq(tsm_zone_name(x), tsm_zone_name(y));
+}
+
+/* A request to another node has one zone, beside UTC, for all months and date parts. */
+static bool have_one_calendar(const struct tsm_run *r, const struct tsm_run *b)
+{
+    const struct tsm_zone *months = r->c->months.zone;
+    return !zones_differ(r->c->calendar, b->c->calendar) && !zones_differ(months, r->c->calendar) &&
+           !zones_differ(months, b->c->calendar);
+}
+
+static bool can_flatten(const struct tsm_run *r)
+{
+    const struct tsm_run *b = r->inner[0];
+    if (r->nsources != 1 || r->no_moments || !b || r->c->meter || r->shape->naux ||
+        !gives_plain_rows(b) || !have_one_calendar(r, b))
+        return false;
+    for (size_t i = 0; i < r->shape->ncalls; i++)
+        if (!folds_all_rows(&r->shape->calls[i], b))
+            return false;
+    return r->shape->ncalls > 0;
+}
+
+/* ---- shards and rows ------------------------------------------------------------------------- */
+
+static bool is_end(const struct tsm_call *c)
+{
+    return (c->fn == TSM_FN_FIRST || c->fn == TSM_FN_LAST) && !c->nsteps && !c->before &&
+           !c->has_from && !c->meter;
+}
+
+bool tsm_needs_only_ends(const struct tsm_run *r)
+{
+    const struct tsm_query_control *control = r->plan->control;
+    /* A row that was counted must be given, and max-select-series counts in every shard. */
+    if (r->q->damage.skip || (control && control->max_series) || r->c->meter)
+        return false;
+    if (r->shape->ncalls == 0)
+        return r->c->stmt->limit && r->nsources == 1 && !tsm_limits_each_series(r);
+    for (size_t i = 0; i < r->shape->ncalls; i++)
+        if (!is_end(&r->shape->calls[i]))
+            return false;
+    return !r->c->interval && !r->c->nparts && !r->formulas && r->c->fill != TSM_FILL_NUMBER;
+}
+
+/* SLIMIT chooses among the series of each shard, so the same series may count in one shard only. */
+static bool may_skip_shards(const struct tsm_run *r)
+{
+    return !r->slimit && !r->soffset && (r->shape->condition || tsm_needs_only_ends(r));
+}
+
+/* Whether LIMIT takes the first rows of each group in the order of a stored numeric field. */
+static bool sorts_by_field(const struct tsm_run *r)
+{
+    const struct tsm_shape *s = r->shape;
+    if (!r->c->result || r->c->result->having || !s->result.first_key || tsm_row_fill_asked(r) ||
+        !r->c->result->written->limit || r->series.ndims != r->plan->ndimensions)
+        return false;
+    const struct tsm_out_column *column = &s->columns[s->result.first_key];
+    if (column->program || column->input >= s->naux)
+        return false;
+    const struct tsm_aux *a = &s->aux[column->input];
+    return a->index != SIZE_MAX && tsm_type_is_number(a->vec) && a->vec == column->type;
+}
+
+/* Lists of values cannot be trimmed or reversed. */
+static bool only_appends_rows(const struct tsm_run *r)
+{
+    return !r->c->stmt->limit && !r->c->descending && !tsm_limits_each_series(r);
+}
+
+/* Whether a part of the measurement can be read alone. LIMIT and OFFSET may count the rows of a
+ * shard, or of a series. */
+static bool can_read_in_parts(const struct tsm_run *r)
+{
+    const struct tsm_plan *p = r->plan;
+    const struct tsm_select *s = r->c->stmt;
+    if (r->nsources != 1 || r->slimit || r->soffset || p->nunits == 0 || (s->offset && !s->limit) ||
+        (r->nested && s->limit) || r->c->meter)
+        return false;
+    for (size_t i = 1; i < p->nunits; i++)
+        if (!tsm_str_eq(p->units[i].name, p->units[0].name))
+            return false;
+    return true;
+}
+
+/* ---- the list -------------------------------------------------------------------------------- */
+
+static const struct {
+    const char *name;
+    bool (*applies)(const struct tsm_run *r); /* NULL if only the function and the data decide */
+} strategies[TSM_STRATEGIES] = {
+    [TSM_USE_FILE_SUMMARIES] = {"file_summaries", summaries_suffice},
+    [TSM_USE_BLOCK_SUMMARIES] = {"block_summaries", NULL},
+    [TSM_USE_INDEX_COUNT] = {"index_count", folds_whole_range},
+    [TSM_USE_SERIES_PRUNING] = {"series_pruning", NULL},
+    [TSM_USE_INTERVAL_TABLE] = {"interval_table", NULL},
+    [TSM_USE_INTERVAL_LIMIT] = {"interval_limit", limits_intervals},
+    [TSM_USE_TOP_K] = {"top_k", keeps_best_points},
+    [TSM_USE_RANK_SELECTION] = {"rank_selection", NULL},
+    [TSM_USE_SUBQUERY_FLATTENING] = {"subquery_flattening", can_flatten},
+    [TSM_USE_SHARD_PRUNING] = {"shard_pruning", may_skip_shards},
+    [TSM_USE_BLOCK_PRUNING] = {"block_pruning", NULL},
+    [TSM_USE_TOP_N_ROWS] = {"top_n_rows", sorts_by_field},
+    [TSM_USE_SPARSE_ROWS] = {"sparse_rows", only_appends_rows},
+    [TSM_USE_STORE_PUSHDOWN] = {"store_pushdown", can_read_in_parts},
+    [TSM_USE_BLOCK_AGGREGATION] = {"block_aggregation", NULL},
+    [TSM_USE_BUFFERED_AGGREGATION] = {"buffered_aggregation", NULL},
+    [TSM_USE_ROW_AGGREGATION] = {"row_aggregation", NULL},
+    [TSM_USE_METER_SCAN] = {"meter_scan", NULL},
+};
+
+int tsm_strategy_begin(struct tsm_query_ctx *q, struct tsm_err *err)
+{
+    q->disabled = q->opt->disabled;
+    for (const char *p = secure_getenv("TSM_TEST_DISABLE"); p && *p; p += *p == ',') {
+        struct tsm_str name = tsm_str(p, strcspn(p, ","));
+        unsigned s = 0;
+        while (s < TSM_USE_BLOCK_AGGREGATION && !tsm_str_eq(name, tsm_str_of(strategies[s].name)))
+            s++;
+        if (s == TSM_USE_BLOCK_AGGREGATION)
+            return tsm_err_set(err, TSM_EQUERY, "TSM_TEST_DISABLE: unknown optimization %.*s",
+                               (int)name.n, name.p);
+        q->disabled |= 1U << s;
+        p += name.n;
+    }
+    return TSM_OK;
+}
+
+bool tsm_strategy_allows(const struct tsm_run *r, enum tsm_strategy s)
+{
+    return !(r->q->disabled & 1U << s) && (!strategies[s].applies || strategies[s].applies(r));
+}
+
+bool tsm_strategy_note(const struct tsm_run *r, enum tsm_strategy s, bool ran)
+{
+    if (ran && r->q->used && !(atomic_load(r->q->used) & 1U << s))
+        atomic_fetch_or(r->q->used, 1U << s);
+    return ran;
+}
+
+const char *tsm_strategy_names(struct tsm_arena *a, unsigned mask)
+{
+    const char *all = NULL;
+    for (unsigned s = 0; s < TSM_STRATEGIES; s++)
+        if (mask & 1U << s)
+            all = all ? tsm_arena_printf(a, "%s, %s", all, strategies[s].name) : strategies[s].name;
+    return all ? all : "none";
+}

@@ -1,0 +1,46 @@
+/*
+ * query/exec/strategy.h: decides which optimizations a SELECT may use, and records those that ran.
+ * docs/design/query.md describes them. In a mask, strategy s is the bit 1 << s.
+ */
+#ifndef TSM_QUERY_STRATEGY_H
+#define TSM_QUERY_STRATEGY_H
+
+#include "query/context/context.h"
+
+struct tsm_run;
+
+enum tsm_strategy {
+    TSM_USE_FILE_SUMMARIES,
+    TSM_USE_BLOCK_SUMMARIES,
+    TSM_USE_INDEX_COUNT,
+    TSM_USE_SERIES_PRUNING,
+    TSM_USE_INTERVAL_TABLE,
+    TSM_USE_INTERVAL_LIMIT,
+    TSM_USE_TOP_K,
+    TSM_USE_RANK_SELECTION,
+    TSM_USE_SUBQUERY_FLATTENING,
+    TSM_USE_SHARD_PRUNING,
+    TSM_USE_BLOCK_PRUNING,
+    TSM_USE_TOP_N_ROWS,
+    TSM_USE_SPARSE_ROWS,
+    TSM_USE_STORE_PUSHDOWN,
+    /* The general paths follow. They have no fallback, so they cannot be disabled. */
+    TSM_USE_BLOCK_AGGREGATION,
+    TSM_USE_BUFFERED_AGGREGATION,
+    TSM_USE_ROW_AGGREGATION,
+    TSM_USE_METER_SCAN,
+    TSM_STRATEGIES
+};
+
+/* Sets q->disabled from the options and $TSM_TEST_DISABLE. An unknown name gives TSM_EQUERY. */
+int tsm_strategy_begin(struct tsm_query_ctx *q, struct tsm_err *err);
+/* Returns true if s is enabled and the statement qualifies. The caller still checks the data. */
+bool tsm_strategy_allows(const struct tsm_run *r, enum tsm_strategy s);
+/* Records that s has run, if `ran` is true, and returns `ran`. Any thread may call it. */
+bool tsm_strategy_note(const struct tsm_run *r, enum tsm_strategy s, bool ran);
+/* Returns the names in a mask, separated by commas, or "none". */
+const char *tsm_strategy_names(struct tsm_arena *a, unsigned mask);
+/* For shard pruning: returns true if r needs only the first or last rows of each group. */
+bool tsm_needs_only_ends(const struct tsm_run *r);
+
+#endif
