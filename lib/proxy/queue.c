@@ -397,8 +397,7 @@ static void keep_for_later(struct tsm_queue *q, struct list *batch, const struct
     put_back(&q->direct, batch);
     while (q->direct.first && q->direct.first->way == TSM_WAY_SAFE)
         append(&q->keep, pop(&q->direct));
-    while (q->direct.first &&
-           (tsm_monotonic() > q->direct.first->until || is_long_away(q) || q->closing))
+    while (q->direct.first && (tsm_monotonic() > q->direct.first->until || is_long_away(q)))
         append(&late, pop_late(q));
     pthread_cond_signal(&q->to_keep);
     pthread_mutex_unlock(&q->mutex);
@@ -477,8 +476,7 @@ static bool is_late(const struct tsm_queue *q, const struct item *i)
 static struct list take_late(struct tsm_queue *q)
 {
     struct list late = {0};
-    while (q->direct.first &&
-           (q->closing || (q->direct.first->way != TSM_WAY_SAFE && is_late(q, q->direct.first))))
+    while (q->direct.first && q->direct.first->way != TSM_WAY_SAFE && is_late(q, q->direct.first))
         append(&late, pop_late(q));
     return late;
 }
@@ -525,7 +523,7 @@ static void *send_main(void *queue)
     struct tsm_delivery d = {0};
     struct tsm_buf joined = {0};
     pthread_mutex_lock(&q->mutex);
-    while (!q->closing || q->direct.first) {
+    while (!q->closing) {
         struct list late = take_late(q), batch = {0};
         if (may_send(q))
             batch = take_batch(q);
@@ -538,10 +536,8 @@ static void *send_main(void *queue)
         q->looking |= looks;
         q->asked = q->asked && !looks;
         pthread_mutex_unlock(&q->mutex);
-        if (late.first && !q->closing)
+        if (late.first)
             fail_late(q, &late);
-        else
-            fail(q, &late, TSM_ECLOSING, "shutting down");
         if (batch.first)
             send_batch(q, &batch, &joined, &d);
         if (looks)
@@ -773,6 +769,19 @@ void tsm_queue_stop(struct tsm_queue *q)
     pthread_mutex_unlock(&q->mutex);
     for (unsigned i = 0; i < q->nthreads; i++)
         tsm_job_stop(&q->threads[i]);
+    /* Only now have the senders put back all parcels, in their order. */
+    pthread_mutex_lock(&q->mutex);
+    struct list keep = q->keep, late = {0};
+    q->keep = (struct list){0};
+    while (q->direct.first)
+        if (q->direct.first->way == TSM_WAY_SAFE)
+            append(&keep, pop(&q->direct));
+        else
+            append(&late, pop_late(q));
+    pthread_mutex_unlock(&q->mutex);
+    if (keep.first)
+        keep_list(q, &keep);
+    fail(q, &late, TSM_ECLOSING, "shutting down");
     tsm_drain_stop(q->drain);
 }
 
@@ -781,7 +790,7 @@ void tsm_queue_close(struct tsm_queue *q)
     if (!q)
         return;
     tsm_queue_stop(q);
-    TSM_ASSERT(!q->direct.first && !q->keeping);
+    TSM_ASSERT(!q->direct.first && !q->keep.first && !q->keeping);
     tsm_free(q->flying);
     tsm_drain_close(q->drain);
     tsm_backlog_close(q->backlog);

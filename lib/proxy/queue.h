@@ -81,7 +81,7 @@ struct tsm_queue;
 int tsm_queue_open(const struct tsm_queue_options *opt, struct tsm_queue **q, struct tsm_err *err);
 /* The backlog begins to leave. */
 int tsm_queue_start(struct tsm_queue *q, struct tsm_err *err);
-/* Ends the threads. Parcels in memory, and later ones, fail with TSM_ECLOSING. */
+/* Ends the threads. Spools the parcels of TSM_WAY_SAFE; others and later ones get TSM_ECLOSING. */
 void tsm_queue_stop(struct tsm_queue *q);
 void tsm_queue_close(struct tsm_queue *q); /* NULL is allowed */
 

@@ -258,6 +258,25 @@ static void test_who_is_told(void **state)
     assert_true(rejected[0] == 0 && rejected[1] == 0 && rejected[2] == 2);
 }
 
+/* Another mirror may have acknowledged these parcels: one is in flight, and one waits behind it. */
+static void test_stop_spools_what_a_mirror_lacks(void **state)
+{
+    uint64_t rejected;
+    struct tsm_queue_state s;
+    (void)state;
+    start((enum answer[]){AWAY, AWAY, AWAY, AWAY, AWAY, AWAY, AWAY, AWAY}, 8, 0);
+    group.seconds = 1;
+    send_lines(TSM_WAY_SAFE, "m v=1 1\n", &rejected);
+    for (int i = 0; i < 3000 && !atomic_load(&group.requests); i++)
+        usleep(10000);
+    send_lines(TSM_WAY_SAFE, "m v=2 1\n", &rejected);
+    tsm_queue_stop(group.queue);
+    tsm_queue_state(group.queue, &s);
+    assert_int_equal(s.spool_parcels, 2);
+    assert_int_equal(atomic_load(&group.told), 2);
+    stop();
+}
+
 /* The last parcel waits longer than it would for a group that does not answer. */
 static void test_turns_at_a_slow_group(void **state)
 {
@@ -339,6 +358,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_rejected_out_of_the_spool, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_who_is_told, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_stop_spools_what_a_mirror_lacks, make_temp,
+                                        remove_temp),
         cmocka_unit_test_setup_teardown(test_turns_at_a_slow_group, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_rest_that_comes_again, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_others_get_their_part_once, make_temp, remove_temp),
