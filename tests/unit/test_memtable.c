@@ -731,6 +731,12 @@ static void test_log_values(void **state)
     tsm_values_add(&v, 6, (union tsm_value){.i = 2});
     assert_int_equal(tsm_memtable_add(t.m, &t.shards[0], TSM_STR("m,a=1#!~#f"), &v, &err),
                      TSM_ECONFLICT);
+    /* The shard's types were read anew, but the column still has floats. */
+    struct tsm_memtable_shard reread = t.shards[0];
+    reread.types = tsm_field_types_new();
+    assert_int_equal(tsm_memtable_add(t.m, &reread, TSM_STR("m,a=1#!~#f"), &v, &err),
+                     TSM_ECONFLICT);
+    tsm_field_types_free(reread.types);
     tsm_values_release(&v);
     close_table(&t);
 }

@@ -779,12 +779,16 @@ int tsm_memtable_add_block(struct tsm_memtable *m, const struct tsm_memtable_sha
     tsm_memtable_open_slice(m, s, shard->index);
     struct tsm_field_def *def = tsm_field_types_add(shard->types, tsm_series_measurement(key),
                                                     field, values->type);
-    if (def->type != values->type)
+    uint32_t column = find_column(m, &s->slice, field, 0);
+    /* A column keeps its type when files that were unreadable give the field another one. */
+    enum tsm_type type = def->type == values->type && column != TSM_NO_COLUMN
+                             ? s->slice.columns[column].field->type
+                             : def->type;
+    if (type != values->type)
         return tsm_err_set(err, TSM_ECONFLICT,
                            "field '%.*s' of series '%.*s' is type %s, exists as type %s",
                            (int)field.n, field.p, (int)key.n, key.p, tsm_type_name(values->type),
-                           tsm_type_name(def->type));
-    uint32_t column = find_column(m, &s->slice, field, 0);
+                           tsm_type_name(type));
     if (column == TSM_NO_COLUMN && s->slice.ncolumns && tsm_slab_is_held(&m->memory.slab))
         tsm_memtable_keep_before(m, s);
     if (column == TSM_NO_COLUMN)
