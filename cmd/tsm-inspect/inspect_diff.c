@@ -7,7 +7,8 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "tsm-inspect/ddl.h"
+#include "base/time.h"
+#include "influxql/ast.h"
 #include "tsm-inspect/operand.h"
 #include "store/read/difference.h"
 #include "base/banned.h"
@@ -113,11 +114,28 @@ static int compare_all(struct tsm_inspect *in, struct tsm_difference *d,
     return rc;
 }
 
-/* The policy keeps its points forever, as its old duration might reject some of them. */
+/* Prints the statement that creates rp. The policy keeps its points forever, as its old duration
+ * might reject some of them. `present` is the target's database; if it is NULL, the default policy
+ * gets CREATE DATABASE. */
 static void put_policy(struct tsm_inspect *in, const struct tsm_database *db,
                        const struct tsm_rp *rp, const struct tsm_database *present)
 {
-    tsm_ddl_add_policy(&in->out.buf, db, rp, present);
+    struct tsm_buf *out = &in->out.buf;
+    bool is_default = tsm_str_eq(rp->name, db->default_rp), founds = is_default && !present;
+    tsm_buf_puts(out, out->len ? "CREATE " : "# DDL\nCREATE ");
+    tsm_buf_puts(out, founds ? "DATABASE " : "RETENTION POLICY ");
+    if (!founds) {
+        tsm_quote_ident(out, rp->name);
+        tsm_buf_puts(out, " ON ");
+    }
+    tsm_quote_ident(out, db->name);
+    tsm_buf_printf(out, "%s DURATION INF REPLICATION 1 SHARD DURATION %" PRId64 "s%s",
+                   founds ? " WITH" : "", (int64_t)(rp->shard_group_duration / TSM_SEC),
+                   founds ? " NAME " : "");
+    if (founds)
+        tsm_quote_ident(out, rp->name);
+    tsm_buf_puts(out,
+                 is_default && present && !tsm_meta_rp(present, TSM_STR("")) ? " DEFAULT\n" : "\n");
     tsm_inspect_say(
         in,
         "policy '%.*s.%.*s' is missing: loading the output creates it, with an infinite duration",

@@ -4,10 +4,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "tsm-inspect/ddl.h"
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "influxql/ast.h"
 #include "store/inspect/export.h"
 #include "tsm-inspect/operand.h"
 #include "base/banned.h"
@@ -77,12 +77,21 @@ static bool begins_policy(const struct tsm_sources *s, size_t i)
     return i == 0 || i == s->n || !tsm_inspect_same_place(&s->items[i - 1], &s->items[i]);
 }
 
+static void add_create(struct tsm_buf *out, struct tsm_str db, struct tsm_str rp)
+{
+    tsm_buf_puts(out, "CREATE DATABASE ");
+    tsm_quote_ident(out, db);
+    tsm_buf_puts(out, " WITH NAME ");
+    tsm_quote_ident(out, rp);
+    tsm_buf_byte(out, '\n');
+}
+
 static void add_statements(struct tsm_buf *out, const struct tsm_sources *s)
 {
     tsm_buf_puts(out, "# DDL\n");
     for (size_t i = 0; i < s->n; i++)
         if (begins_policy(s, i) && s->items[i].db.n)
-            tsm_ddl_add(out, s->items[i].db, s->items[i].rp);
+            add_create(out, s->items[i].db, s->items[i].rp);
     tsm_buf_puts(out, "# DML\n");
 }
 

@@ -130,7 +130,6 @@ struct tsm_select {
     struct tsm_expr **dimensions; /* GROUP BY: variables, wildcards, regexes, calls of time() */
     size_t ndimensions;
     enum tsm_fill fill;
-    bool fill_given;             /* there was a fill() */
     struct tsm_expr *fill_value; /* TSM_FILL_NUMBER: an integer or a number; else NULL */
     struct tsm_expr *having;     /* or NULL */
     struct tsm_sort_key *keys;   /* ORDER BY anything but the time alone */

@@ -96,9 +96,5 @@ tsm_token_lookup(struct tsm_str word); /* a keyword in any case, AND, OR, TRUE, 
 /* The word in capitals if it is a keyword of InfluxDB 1.12 but a name in 1.8; else NULL. */
 const char *tsm_newer_keyword(struct tsm_str word);
 int tsm_token_precedence(enum tsm_token tok); /* 1 (OR) to 5 (* / % &); 0: not an operator */
-static inline bool tsm_token_is_operator(enum tsm_token tok)
-{
-    return tok >= TSM_TOK_ADD && tok <= TSM_TOK_GTE;
-}
 
 #endif

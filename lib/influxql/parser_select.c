@@ -151,7 +151,6 @@ static int parse_fill(struct tsm_parser *p, struct tsm_select *s)
         return tsm_parser_error(p,
                                 "fill requires an argument, e.g.: 0, null, none, previous, linear");
     e = e->u.call.args[0];
-    s->fill_given = true;
     if (is_var(e, "null")) {
         s->fill = TSM_FILL_NULL;
     } else if (is_var(e, "none")) {

@@ -46,7 +46,6 @@ struct tsm_remote {
     char *silent_url;
     bool may_probe, probing; /* whether that pool is back */
     struct tsm_err silence;
-    struct tsm_remote_figures figures;
 };
 
 struct tsm_remote *tsm_remote_new(const struct tsm_remote_options *opt)
@@ -104,14 +103,6 @@ void tsm_remote_release(struct tsm_remote *r)
 {
     if (r)
         tsm_spill_release(r->spill);
-}
-
-struct tsm_remote_figures tsm_remote_figures(struct tsm_remote *r)
-{
-    pthread_mutex_lock(&r->mutex);
-    struct tsm_remote_figures f = r->figures;
-    pthread_mutex_unlock(&r->mutex);
-    return f;
 }
 
 /* ---- the cache ------------------------------------------------------------------------------- */
@@ -396,8 +387,6 @@ static void finish(const struct transfer *t)
     if (t->fd >= 0)
         r->opt.fs->close(r->opt.fs->ctx, t->fd);
     pthread_mutex_lock(&r->mutex);
-    r->figures.requests++;
-    r->figures.bytes += t->received;
     r->cached += t->received;
     if (t->fd >= 0 && (!r->counted || r->cached > r->opt.cache_size)) {
         r->cached = trim_cache(r);
@@ -532,16 +521,11 @@ int tsm_remote_ask(struct tsm_remote *r, struct tsm_str pool, const struct tsm_p
                    struct tsm_buf *answer, struct tsm_err *err)
 {
     struct connection *c;
-    size_t before = answer->len;
     int rc = connect_pool(r, url_of(r, pool), false, &c, err);
     if (rc != TSM_OK)
         return rc;
     rc = c->pool->ask ? c->pool->ask(c->pool, q, answer, err)
                       : tsm_err_set(err, TSM_EUSAGE, "the pool answers no questions");
-    pthread_mutex_lock(&r->mutex);
-    r->figures.requests += c->pool->ask != NULL;
-    r->figures.bytes += answer->len - before;
-    pthread_mutex_unlock(&r->mutex);
     give_back(r, c, rc == TSM_EBUSY || rc == TSM_EACCESS);
     return rc;
 }

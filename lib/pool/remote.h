@@ -92,9 +92,4 @@ struct tsm_pool_question;
 int tsm_remote_ask(struct tsm_remote *r, struct tsm_str pool, const struct tsm_pool_question *q,
                    struct tsm_buf *answer, struct tsm_err *err);
 
-struct tsm_remote_figures {
-    uint64_t requests, bytes; /* that were fetched since the start */
-};
-struct tsm_remote_figures tsm_remote_figures(struct tsm_remote *r);
-
 #endif

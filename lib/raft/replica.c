@@ -30,7 +30,7 @@ enum {
     MESSAGE_BYTES = 4 << 20,   /* of entries in a message, unless one alone has more */
 };
 
-int tsm_replica_failure(struct tsm_err *err, int rv, const char *what)
+static int raft_failure(struct tsm_err *err, int rv, const char *what)
 {
     int code = rv == RAFT_NOTLEADER ? TSM_ENOLEADER : rv == RAFT_CANTCHANGE ? TSM_EBUSY : TSM_EIO;
     return tsm_err_set(err, code, "%s: %s", what, raft_strerror(rv));
@@ -278,7 +278,7 @@ static int tell_members(struct tsm_replica *r, struct tsm_err *err)
         struct raft_buffer bytes = {b.data, b.len};
         int rv = raft_configuration_decode(&bytes, &e.configuration.conf);
         r->members = index;
-        rc = rv == 0 ? step(r, &e, err) : tsm_replica_failure(err, rv, "members of the group");
+        rc = rv == 0 ? step(r, &e, err) : raft_failure(err, rv, "members of the group");
     }
     tsm_buf_release(&b);
     return rc;
@@ -360,7 +360,7 @@ static int step(struct tsm_replica *r, struct raft_event *e, struct tsm_err *err
     e->capacity = r->paused ? TSM_RAFT_NO_ROOM : 0;
     int rv = tsm_libraft_step(&r->core, e, &u);
     if (rv != 0)
-        return tsm_replica_failure(err, rv, "raft");
+        return raft_failure(err, rv, "raft");
     int rc = do_update(r, &u, err);
     return rc == TSM_OK && u.flags & (RAFT_UPDATE_COMMIT_INDEX) ? tell_members(r, err) : rc;
 }
@@ -371,7 +371,7 @@ static int decode_members(struct tsm_str members, struct raft_configuration *c, 
 {
     struct raft_buffer b = {(void *)members.p, members.n};
     int rv = raft_configuration_decode(&b, c);
-    return rv == 0 ? TSM_OK : tsm_replica_failure(err, rv, "members of the group");
+    return rv == 0 ? TSM_OK : raft_failure(err, rv, "members of the group");
 }
 
 /* Whether this member alone has a vote while there are others, or were. */

@@ -50,7 +50,6 @@ struct tsm_replica {
     struct tsm_replica_follower followers[TSM_RAFT_MEMBERS_MOST]; /* in the order of the members */
 };
 
-int tsm_replica_failure(struct tsm_err *err, int rv, const char *what);
 /* Sends it to core.server_id at core.server_address. */
 void tsm_replica_send(struct tsm_replica *r, struct tsm_raft_message *m);
 /* These entries, which were received, come into the log. */

@@ -95,13 +95,11 @@ static void shutdown(void **state)
     assert_int_equal(tsm_tasks_add(t, TSM_STR(""), TSM_STR("b"), TSM_STR(""), &b, &id, &err),
                      TSM_OK);
     assert_int_equal(tsm_tasks_kill(t, 1, &err), TSM_OK);
-    tsm_tasks_kill_all(t);
+    (void)tsm_control_end(&a, TSM_END_SHUTDOWN);
+    (void)tsm_control_end(&b, TSM_END_SHUTDOWN);
     assert_int_equal(tsm_control_check(&a, 0, &err), TSM_EQUERY);
     assert_string_equal(err.msg, "query interrupted"); /* what came first */
     assert_int_equal(tsm_control_check(&b, 0, &err), TSM_EQUERY);
-    assert_string_equal(err.msg, "query engine shutdown");
-    assert_int_equal(tsm_tasks_add(t, TSM_STR(""), TSM_STR("c"), TSM_STR(""), &a, &id, &err),
-                     TSM_EQUERY);
     assert_string_equal(err.msg, "query engine shutdown");
     tsm_tasks_free(t);
 }

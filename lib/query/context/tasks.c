@@ -27,7 +27,6 @@ struct tsm_tasks {
     struct task *tasks;
     size_t n, cap;
     uint64_t max, last, nanoseconds;
-    bool shutdown;
 };
 
 struct tsm_tasks *tsm_tasks_new(uint64_t max)
@@ -59,8 +58,6 @@ void tsm_tasks_free(struct tsm_tasks *t)
 static int refuse(const struct tsm_tasks *t, const struct tsm_query_control *control,
                   struct tsm_err *err)
 {
-    if (t->shutdown)
-        return tsm_err_set(err, TSM_EQUERY, "query engine shutdown");
     size_t n = 0;
     for (size_t i = 0; t->max && i < t->n; i++)
         n += t->tasks[i].control->part == control->part;
@@ -204,13 +201,4 @@ struct tsm_task_totals tsm_tasks_totals(struct tsm_tasks *t)
     struct tsm_task_totals totals = {t->last, t->last - t->n, t->nanoseconds};
     pthread_mutex_unlock(&t->mutex);
     return totals;
-}
-
-void tsm_tasks_kill_all(struct tsm_tasks *t)
-{
-    pthread_mutex_lock(&t->mutex);
-    t->shutdown = true;
-    for (size_t i = 0; i < t->n; i++)
-        (void)tsm_control_end(t->tasks[i].control, TSM_END_SHUTDOWN);
-    pthread_mutex_unlock(&t->mutex);
 }

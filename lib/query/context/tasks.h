@@ -26,7 +26,7 @@ struct tsm_task_view {
 
 /* Adds a query. Texts are copied; of a long query only the beginning. *id is its number, from 1 on.
  * control must stay in place until tsm_tasks_remove(). TSM_EQUERY: "max-concurrent-queries limit
- * exceeded(%d, %d)", or "query engine shutdown" after tsm_tasks_kill_all(). */
+ * exceeded(%d, %d)". */
 int tsm_tasks_add(struct tsm_tasks *t, struct tsm_str user, struct tsm_str query,
                   struct tsm_str database, struct tsm_query_control *control, uint64_t *id,
                   struct tsm_err *err);
@@ -46,7 +46,5 @@ struct tsm_task_totals {
 };
 
 struct tsm_task_totals tsm_tasks_totals(struct tsm_tasks *t);
-/* For SIGTERM: ends all queries, and lets no new one begin. */
-void tsm_tasks_kill_all(struct tsm_tasks *t);
 
 #endif
