@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/alloc.h"
 #include "cli/server.h"
 #include "move/strays.h"
 #include "result/cell_text.h"
@@ -89,24 +90,23 @@ static void handle(void *run, const struct tsm_strays *s)
 {
     struct run *r = run;
     const struct tsm_portion *p = &s->portion;
-    struct tsm_buf name = {0};
     struct tsm_err err = {0};
     uint64_t values = 0;
     if ((r->database.n && !tsm_str_eq(r->database, p->database)) ||
         (r->measurement.n && !tsm_str_eq(r->measurement, p->measurement)))
         return;
     r->found = true;
-    tsm_buf_printf(&name, "%.*s.%.*s", (int)p->database.n, p->database.p, (int)p->measurement.n,
-                   p->measurement.p);
+    char *name = tsm_asprintf("%.*s.%.*s", (int)p->database.n, p->database.p, (int)p->measurement.n,
+                              p->measurement.p);
     int rc = tsm_strays_check(s, &err);
     if (rc == TSM_OK)
         rc = r->action == EXPORT ? tsm_strays_export(s, put, &err)
                                  : tsm_strays_count(s, &values, &err);
     if (rc == TSM_OK && r->action != EXPORT)
-        rc = (r->action == LIST ? list : clear)(r, s, tsm_buf_cstr(&name), values, &err);
+        rc = (r->action == LIST ? list : clear)(r, s, name, values, &err);
     if (rc != TSM_OK)
-        complain(r, s->group, tsm_err_wrap(&err, rc, "%s", tsm_buf_cstr(&name)), &err);
-    tsm_buf_release(&name);
+        complain(r, s->group, tsm_err_wrap(&err, rc, "%s", name), &err);
+    tsm_free(name);
 }
 
 static int visit_groups(struct tsm_cluster *c, struct run *r, struct tsm_err *err)

@@ -172,14 +172,13 @@ static int make_directory(const struct tsm_fs *fs, struct tsm_server_copy *copy,
                           struct tsm_err *err)
 {
     const char *below = getenv("TMPDIR");
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/tsm-inspect.XXXXXX", below && *below ? below : "/var/tmp");
-    if (!mkdtemp(tsm_buf_cstr(&path))) {
-        int rc = tsm_err_sys(err, errno, "%s", tsm_buf_cstr(&path));
-        tsm_buf_release(&path);
+    char *path = tsm_asprintf("%s/tsm-inspect.XXXXXX", below && *below ? below : "/var/tmp");
+    if (!mkdtemp(path)) {
+        int rc = tsm_err_sys(err, errno, "%s", path);
+        tsm_free(path);
         return rc;
     }
-    copy->dir = tsm_buf_cstr(&path);
+    copy->dir = path;
     int rc = start_guard(fs, copy, err);
     if (rc != TSM_OK)
         rmdir(copy->dir);

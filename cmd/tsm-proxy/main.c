@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/time.h"
 #include "cli/foreign.h"
 #include "cli/influx_env.h"
@@ -272,16 +273,15 @@ static void serve(struct tsm_api *server, int argc, char **argv)
 /* One process has the spool. */
 static int lock_spool(struct tsm_lock *lock, struct tsm_err *err)
 {
-    struct tsm_buf path = {0};
     char name[64];
     bool changed = false;
     int rc = tsm_fs_make_dirs(&tsm_fs_posix, opt.common.data, err);
     if (rc == TSM_OK)
         rc = tsm_become_owner(opt.common.data, &changed, name, sizeof name, err);
-    tsm_buf_printf(&path, "%s/lock", opt.common.data);
+    char *path = tsm_asprintf("%s/lock", opt.common.data);
     if (rc == TSM_OK)
-        rc = tsm_lock_take(&tsm_fs_posix, tsm_buf_cstr(&path), "tsm-proxy", lock, err);
-    tsm_buf_release(&path);
+        rc = tsm_lock_take(&tsm_fs_posix, path, "tsm-proxy", lock, err);
+    tsm_free(path);
     return rc;
 }
 

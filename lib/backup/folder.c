@@ -44,9 +44,7 @@ static int at(int (*work)(const struct tsm_fs *, const char *, struct tsm_err *)
 
 static char *coming_path(const char *dir, size_t number)
 {
-    struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/" COMING "/%zu", dir, number);
-    return tsm_buf_detach(&b, NULL);
+    return tsm_asprintf("%s/" COMING "/%zu", dir, number);
 }
 
 bool tsm_backup_is_folder(const struct tsm_fs *fs, const char *dir)

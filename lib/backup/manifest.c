@@ -235,13 +235,12 @@ const struct tsm_backup_file *tsm_manifest_main_file(const struct tsm_manifest *
                                                      const struct tsm_backup_file *f)
 {
     struct tsm_backup_file wanted = *f;
-    struct tsm_buf name = {0};
     if (tsm_file_kind(f->name) != TSM_KIND_TOMBSTONE)
         return f;
-    tsm_buf_printf(&name, "%.*s.tsm", (int)(strrchr(f->name, '.') - f->name), f->name);
-    wanted.name = tsm_buf_cstr(&name);
+    char *name = tsm_asprintf("%.*s.tsm", (int)(strrchr(f->name, '.') - f->name), f->name);
+    wanted.name = name;
     const struct tsm_backup_file *found = tsm_manifest_find(m, &wanted);
-    tsm_buf_release(&name);
+    tsm_free(name);
     return found ? found : f;
 }
 

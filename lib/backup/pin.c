@@ -459,9 +459,7 @@ int tsm_pin_directory(const struct tsm_fs *fs, const char *dir, bool logs, struc
 
 char *tsm_pin_copy_path(const char *raft, uint64_t number, uint64_t file)
 {
-    struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/" TSM_PIN_COPY "%" PRIu64 "/%" PRIu64, raft, number, file);
-    return tsm_buf_detach(&b, NULL);
+    return tsm_asprintf("%s/" TSM_PIN_COPY "%" PRIu64 "/%" PRIu64, raft, number, file);
 }
 
 /* *linked becomes false if the daemon has made no link. */

@@ -32,11 +32,10 @@ static struct tsm_backup_file *sibling(const struct tsm_manifest *m,
                                        const struct tsm_backup_file *f, const char *ending)
 {
     struct tsm_backup_file wanted = *f;
-    struct tsm_buf name = {0};
-    tsm_buf_printf(&name, "%.*s%s", (int)strcspn(f->name, "."), f->name, ending);
-    wanted.name = tsm_buf_cstr(&name);
+    char *name = tsm_asprintf("%.*s%s", (int)strcspn(f->name, "."), f->name, ending);
+    wanted.name = name;
     struct tsm_backup_file *found = tsm_manifest_find(m, &wanted);
-    tsm_buf_release(&name);
+    tsm_free(name);
     return found;
 }
 

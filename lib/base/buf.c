@@ -22,21 +22,34 @@ void tsm_buf_grow(struct tsm_buf *b, size_t extra)
     b->data = tsm_realloc(b->data, b->cap);
 }
 
+static void add_formatted(struct tsm_buf *b, const char *fmt, va_list ap)
+{
+    va_list again;
+    va_copy(again, ap);
+    int n = vsnprintf((char *)tsm_buf_room(b, 128), 128, fmt, ap);
+    if (n >= 128)
+        vsnprintf((char *)tsm_buf_room(b, (size_t)n + 1), (size_t)n + 1, fmt, again);
+    va_end(again);
+    if (n > 0)
+        b->len += (size_t)n;
+}
+
 void tsm_buf_printf(struct tsm_buf *b, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
-    char *room = (char *)tsm_buf_room(b, 128);
-    int n = vsnprintf(room, 128, fmt, ap);
+    add_formatted(b, fmt, ap);
     va_end(ap);
-    if (n >= 128) {
-        room = (char *)tsm_buf_room(b, (size_t)n + 1);
-        va_start(ap, fmt);
-        vsnprintf(room, (size_t)n + 1, fmt, ap);
-        va_end(ap);
-    }
-    if (n > 0)
-        b->len += (size_t)n;
+}
+
+char *tsm_asprintf(const char *fmt, ...)
+{
+    struct tsm_buf b = {0};
+    va_list ap;
+    va_start(ap, fmt);
+    add_formatted(&b, fmt, ap);
+    va_end(ap);
+    return tsm_buf_detach(&b, NULL);
 }
 
 char *tsm_buf_cstr(struct tsm_buf *b)

@@ -70,4 +70,7 @@ static inline struct tsm_str tsm_buf_view(const struct tsm_buf *b)
 /* Hands the bytes over to the caller (tsm_free), terminated, and leaves the buffer empty. */
 char *tsm_buf_detach(struct tsm_buf *b, size_t *len);
 
+/* Returns the formatted text in memory that the caller frees with tsm_free(). */
+char *tsm_asprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+
 #endif

@@ -98,9 +98,7 @@ bool tsm_tail_find(const uint8_t *index, size_t len, uint64_t *from)
 
 char *tsm_tail_path(const char *tsm_path)
 {
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s%s", tsm_path, TSM_TAIL_SUFFIX);
-    return tsm_buf_detach(&path, NULL);
+    return tsm_asprintf("%s%s", tsm_path, TSM_TAIL_SUFFIX);
 }
 
 /* Cuts ".tail" off. False: the name is not that of a tail. */

@@ -74,11 +74,10 @@ int tsm_tombstone_writer_create(const struct tsm_fs *fs, const char *path,
                                 struct tsm_tombstone_writer *w, struct tsm_err *err)
 {
     uint8_t header[TSM_TOMBSTONE_HEADER];
-    struct tsm_buf tmp = {0};
     *w = (struct tsm_tombstone_writer){0};
-    tsm_buf_printf(&tmp, "%s.tmp", path);
-    int rc = tsm_file_create(fs, tsm_buf_cstr(&tmp), &w->file, err);
-    tsm_buf_release(&tmp);
+    char *tmp = tsm_asprintf("%s.tmp", path);
+    int rc = tsm_file_create(fs, tmp, &w->file, err);
+    tsm_free(tmp);
     if (rc != TSM_OK)
         return rc;
     w->path = tsm_strdup(path);

@@ -79,11 +79,10 @@ int tsm_writer_open_as(bool dense, const struct tsm_fs *fs, const char *path,
                        struct tsm_writer **out, struct tsm_err *err)
 {
     *out = NULL;
-    struct tsm_buf tmp = {0};
-    tsm_buf_printf(&tmp, "%s.tmp", path);
+    char *tmp = tsm_asprintf("%s.tmp", path);
     struct tsm_writer *w = tsm_calloc(1, sizeof *w);
-    int r = tsm_file_create(fs, tsm_buf_cstr(&tmp), &w->file, err);
-    tsm_buf_release(&tmp);
+    int r = tsm_file_create(fs, tmp, &w->file, err);
+    tsm_free(tmp);
     if (r != TSM_OK) {
         tsm_free(w);
         return r;

@@ -36,13 +36,6 @@ enum tsm_dense tsm_dense_after(enum tsm_dense now, enum tsm_dense asked)
 
 /* ---- the search ------------------------------------------------------------------------------ */
 
-static char *join(const char *folder, const char *name)
-{
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/%s", folder, name);
-    return tsm_buf_detach(&path, NULL);
-}
-
 /* finished: the file has its name, so it must begin like one of the two formats. */
 static int check_magic(const struct tsm_fs *fs, const char *path, bool finished,
                        struct tsm_err *err)
@@ -105,7 +98,7 @@ static int search(const struct tsm_fs *fs, const char *folder, int levels, struc
         struct tsm_names l = {0};
         rc = tsm_fs_list(fs, folder, &l, err);
         for (size_t i = 0; i < l.n && rc == TSM_OK; i++) {
-            char *path = join(folder, l.names[i]);
+            char *path = tsm_asprintf("%s/%s", folder, l.names[i]);
             if (levels == 0)
                 rc = look_at_file(fs, path, tsm_str_of(l.names[i]), true, err);
             else if (!tsm_name_is_foreign(fs, folder, l.names[i], levels - 1))
@@ -123,7 +116,7 @@ int tsm_guard_find_dense(const struct tsm_fs *fs, const char *dir, struct tsm_bu
                          struct tsm_err *err)
 {
     enum { LEVELS = 3 }; /* database, policy, shard */
-    char *data = join(dir, "data");
+    char *data = tsm_asprintf("%s/%s", dir, "data");
     int rc = tsm_fs_exists(fs, data) ? search(fs, data, LEVELS, found, err) : TSM_OK;
     tsm_free(data);
     return rc;
@@ -147,7 +140,7 @@ bool tsm_guard_is_needed_by(const struct tsm_fs *fs, const char *path)
 
 static char *link_path(const char *dir)
 {
-    return join(dir, "data/" TSM_GUARD_NAME);
+    return tsm_asprintf("%s/data/" TSM_GUARD_NAME, dir);
 }
 
 bool tsm_guard_is_set(const struct tsm_fs *fs, const char *dir)
@@ -163,7 +156,7 @@ int tsm_guard_set(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
 {
     if (!fs->symlink || tsm_guard_is_set(fs, dir))
         return TSM_OK;
-    char *data = join(dir, "data"), *path = link_path(dir);
+    char *data = tsm_asprintf("%s/%s", dir, "data"), *path = link_path(dir);
     int rc = tsm_fs_make_dirs(fs, data, err);
     int e = rc == TSM_OK ? fs->symlink(fs->ctx, TSM_GUARD_NAME, path) : 0;
     if (e < 0 && !tsm_guard_is_set(fs, dir))

@@ -3,6 +3,7 @@
 
 #include <sys/random.h>
 
+#include "base/alloc.h"
 #include "base/time.h"
 #include "base/banned.h"
 
@@ -19,10 +20,9 @@ uint64_t tsm_meta_new_cluster_id(void)
 
 bool tsm_meta_is_being_restored(const struct tsm_fs *fs, const char *dir)
 {
-    struct tsm_buf path = {0};
     struct tsm_fs_stat st;
-    tsm_buf_printf(&path, "%s/" TSM_RESTORING, dir);
-    bool is = fs->stat(fs->ctx, tsm_buf_cstr(&path), &st) == 0;
-    tsm_buf_release(&path);
+    char *path = tsm_asprintf("%s/" TSM_RESTORING, dir);
+    bool is = fs->stat(fs->ctx, path, &st) == 0;
+    tsm_free(path);
     return is;
 }

@@ -116,9 +116,7 @@ static int locate_to_read(const struct folder *f, const char *name, char **path,
                           struct tsm_err *err)
 {
     struct tsm_fs_stat st;
-    struct tsm_buf plain = {0};
-    tsm_buf_printf(&plain, "%s/%s", f->path, name);
-    *path = tsm_buf_detach(&plain, NULL);
+    *path = tsm_asprintf("%s/%s", f->path, name);
     if (strchr(name, '/') != strrchr(name, '/') && f->opt.fs->stat(f->opt.fs->ctx, *path, &st) == 0)
         return TSM_OK;
     tsm_free(*path);
@@ -142,21 +140,20 @@ static int put(struct tsm_pool *p, const char *name, const struct tsm_map_file *
 {
     struct folder *f = (struct folder *)p;
     const struct tsm_fs *fs = f->opt.fs;
-    struct tsm_buf temporary = {0};
     struct tsm_file file = {0};
     char *path;
     int rc = check_folder(f, err);
     if (rc != TSM_OK)
         return rc;
     rc = locate(f, name, true, &path, err);
-    tsm_buf_printf(&temporary, "%s" TEMPORARY, path);
+    char *temporary = tsm_asprintf("%s" TEMPORARY, path);
     char *slash = strrchr(path, '/');
     *slash = '\0';
     if (rc == TSM_OK)
         rc = tsm_fs_make_dirs(fs, path, err);
     *slash = '/';
     if (rc == TSM_OK)
-        rc = tsm_file_create(fs, tsm_buf_cstr(&temporary), &file, err);
+        rc = tsm_file_create(fs, temporary, &file, err);
     for (size_t at = 0; at < m->size && rc == TSM_OK;) {
         size_t n = m->size - at < PIECE ? m->size - at : PIECE;
         rc = tsm_file_write(&file, m->data + at, n, err);
@@ -170,7 +167,7 @@ static int put(struct tsm_pool *p, const char *name, const struct tsm_map_file *
         rc = tsm_file_install(&file, path, err);
     tsm_file_abandon(&file);
     tsm_free(path);
-    tsm_buf_release(&temporary);
+    tsm_free(temporary);
     return rc;
 }
 

@@ -102,11 +102,9 @@ static void free_part(struct tsm_pool *pool)
  * of them. */
 static char *full_url(const struct part *p)
 {
-    struct tsm_buf url = {0};
     size_t n = strcspn(p->all->url, "?");
-    tsm_buf_printf(&url, "%.*s/%.*s%s", (int)n, p->all->url, (int)p->prefix.len - 1,
-                   (const char *)p->prefix.data, p->all->url + n);
-    return tsm_buf_detach(&url, NULL);
+    return tsm_asprintf("%.*s/%.*s%s", (int)n, p->all->url, (int)p->prefix.len - 1,
+                        (const char *)p->prefix.data, p->all->url + n);
 }
 
 int tsm_pool_open_part(const struct tsm_pool_options *opt, size_t at, tsm_pool_open_fn *open,

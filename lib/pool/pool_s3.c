@@ -339,9 +339,7 @@ static int finish(struct request *r, const char *name, int rc, struct tsm_err *e
 
 static char *target_of(const struct s3 *s, const char *name)
 {
-    struct tsm_buf url = {0};
-    tsm_buf_printf(&url, "/%s%s", s->prefix, name);
-    return tsm_buf_detach(&url, NULL);
+    return tsm_asprintf("/%s%s", s->prefix, name);
 }
 
 /* ---- the functions of a pool ----------------------------------------------------------------- */

@@ -109,9 +109,7 @@ void tsm_remote_release(struct tsm_remote *r)
 
 static char *path_of(const struct tsm_remote *r, const struct tsm_remote_object *o)
 {
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/%016" PRIx64, r->opt.cache, o->digest);
-    return tsm_buf_detach(&path, NULL);
+    return tsm_asprintf("%s/%016" PRIx64, r->opt.cache, o->digest);
 }
 
 static bool look_into_cache(const struct tsm_remote *r, const struct tsm_remote_wish *w,

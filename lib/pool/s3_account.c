@@ -128,10 +128,8 @@ static void read_profile(const char *text, struct tsm_str profile, bool config,
 
 static char *in_home(const char *name)
 {
-    struct tsm_buf path = {0};
     const char *home = variable("HOME");
-    tsm_buf_printf(&path, "%s/%s", home ? home : "", name);
-    return tsm_buf_detach(&path, NULL);
+    return tsm_asprintf("%s/%s", home ? home : "", name);
 }
 
 /* The home of the service's user is its data directory, which may be a copy of somebody else's. */

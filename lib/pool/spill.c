@@ -69,14 +69,13 @@ static bool open_file(struct tsm_spill *s)
         (!tsm_fs_exists(fs, s->folder) && tsm_fs_make_dirs(fs, s->folder, NULL) != TSM_OK) ||
         tsm_fs_free_space(fs, s->folder, &room, &total) != 0 || room / 4 < IN_MEMORY)
         return false;
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/spill-%" PRId64, s->folder, tsm_monotonic());
-    s->fd = tsm_fs_open_secret(fs, tsm_buf_cstr(&path), O_RDWR | O_CREAT | O_EXCL);
+    char *path = tsm_asprintf("%s/spill-%" PRId64, s->folder, tsm_monotonic());
+    s->fd = tsm_fs_open_secret(fs, path, O_RDWR | O_CREAT | O_EXCL);
     if (s->fd >= 0) {
-        tsm_fs_unlink(fs, tsm_buf_cstr(&path));
+        tsm_fs_unlink(fs, path);
         s->size = least(room / 4, ON_DISK);
     }
-    tsm_buf_release(&path);
+    tsm_free(path);
     return s->fd >= 0;
 }
 

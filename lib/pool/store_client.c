@@ -146,11 +146,10 @@ static bool is_silent(struct tsm_store_client *c)
 static int perform(struct request *r, struct tsm_err *err)
 {
     struct tsm_store_client *c = r->c;
-    struct tsm_buf url = {0};
     char why[CURL_ERROR_SIZE];
     if (is_silent(c))
         return tsm_err_set(err, TSM_EBUSY, "no answer to /ping");
-    tsm_buf_printf(&url, "%s%s", c->url, r->path);
+    char *url = tsm_asprintf("%s%s", c->url, r->path);
     struct tsm_liveness liveness = liveness_of(c, TSM_PING_SECONDS * TSM_SEC);
     bool watched = r->patient || c->s->silent_seconds > TSM_PING_SECONDS;
     struct tsm_transfer t = {.curl = &c->curl,
@@ -163,7 +162,7 @@ static int perform(struct request *r, struct tsm_err *err)
                              .header = on_header,
                              .ctx = r,
                              .method = r->method,
-                             .url = tsm_buf_cstr(&url),
+                             .url = url,
                              .body = r->body,
                              .range = r->range,
                              .text = r->text,
@@ -177,7 +176,7 @@ static int perform(struct request *r, struct tsm_err *err)
         atomic_store(c->probe_at, tsm_monotonic() + TSM_SEC);
     tsm_liveness_release(&liveness);
     c->curl.slist_free_all(headers);
-    tsm_buf_release(&url);
+    tsm_free(url);
     r->text = t.text;
     r->status = t.status;
     return rc == TSM_OK && t.status / 100 != 2 ? refused(r, err) : rc;
@@ -242,11 +241,10 @@ static int run(struct request *r, struct tsm_err *err)
 
 static int run_object(struct request *r, const char *name, const char *more, struct tsm_err *err)
 {
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "/objects/%s%s", name, more);
-    r->path = tsm_buf_cstr(&path);
+    char *path = tsm_asprintf("/objects/%s%s", name, more);
+    r->path = path;
     int rc = run(r, err);
-    tsm_buf_release(&path);
+    tsm_free(path);
     return rc;
 }
 
@@ -317,13 +315,12 @@ int tsm_store_head(struct tsm_store_client *c, const char *name, struct tsm_stor
 int tsm_store_copy(struct tsm_store_client *c, const char *name, const char *from, uint64_t limit,
                    struct tsm_err *err)
 {
-    struct tsm_buf more = {0};
     struct request r = {.c = c, .method = "POST", .patient = true};
     char *url = c->curl.easy_escape(c->handle, from, 0);
-    tsm_buf_printf(&more, "?from=%s&limit=%" PRIu64, url ? url : "", limit);
+    char *more = tsm_asprintf("?from=%s&limit=%" PRIu64, url ? url : "", limit);
     c->curl.free(url);
-    int rc = run_object(&r, name, tsm_buf_cstr(&more), err);
-    tsm_buf_release(&more);
+    int rc = run_object(&r, name, more, err);
+    tsm_free(more);
     return rc;
 }
 

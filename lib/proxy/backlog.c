@@ -230,12 +230,11 @@ static void ignore(void *ctx, const char *message)
 bool tsm_backlog_exists(const struct tsm_fs *fs, const char *dir)
 {
     struct tsm_backlog_options opt = {.fs = fs, .dir = dir, .log = ignore};
-    struct tsm_buf done = {0};
     struct tsm_backlog *b = NULL;
-    tsm_buf_printf(&done, "%s/done", dir);
-    bool waits = tsm_fs_exists(fs, tsm_buf_cstr(&done)) &&
-                 tsm_backlog_open(&opt, &b, NULL) == TSM_OK && b->state.last > b->state.done;
-    tsm_buf_release(&done);
+    char *done = tsm_asprintf("%s/done", dir);
+    bool waits = tsm_fs_exists(fs, done) && tsm_backlog_open(&opt, &b, NULL) == TSM_OK &&
+                 b->state.last > b->state.done;
+    tsm_free(done);
     tsm_backlog_close(b);
     return waits;
 }

@@ -1,6 +1,7 @@
 /* proxy/rejects.c: appends lines and their comments. */
 #include "proxy/rejects.h"
 
+#include "base/alloc.h"
 #include "base/utf8.h"
 #include "format/import_line.h"
 #include "base/banned.h"
@@ -8,10 +9,9 @@
 int tsm_rejects_open(const struct tsm_fs *fs, const char *dir, struct tsm_file *f,
                      struct tsm_err *err)
 {
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/rejects.lp", dir);
-    int rc = tsm_file_create_output(fs, tsm_buf_cstr(&path), true, f, err);
-    tsm_buf_release(&path);
+    char *path = tsm_asprintf("%s/rejects.lp", dir);
+    int rc = tsm_file_create_output(fs, path, true, f, err);
+    tsm_free(path);
     return rc;
 }
 

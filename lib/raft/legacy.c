@@ -90,9 +90,7 @@ static void take_snapshot(struct reading *r, const char *name, const struct snap
     struct tsm_legacy_log *f = r->f;
     struct snapshot *n = &r->newest;
     struct tsm_fs_stat st;
-    struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/%s.meta", f->dir, name);
-    char *path = tsm_raft_path(f->dir, name), *meta = tsm_buf_detach(&b, NULL);
+    char *path = tsm_raft_path(f->dir, name), *meta = tsm_asprintf("%s/%s.meta", f->dir, name);
     /* libraft makes the .meta first, and both or none count; an empty one has not been finished. */
     bool whole = f->fs->stat(f->fs->ctx, meta, &st) == 0 &&
                  f->fs->stat(f->fs->ctx, path, &st) == 0 && st.size;

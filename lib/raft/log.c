@@ -24,9 +24,7 @@ enum { ALIGNMENT = 4096, SEGMENT_LEAST = 256 << 10 };
 
 char *tsm_raft_log_segment_path(const char *dir, uint64_t number)
 {
-    struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/segment-%010" PRIu64, dir, number);
-    return tsm_buf_detach(&b, NULL);
+    return tsm_asprintf("%s/segment-%010" PRIu64, dir, number);
 }
 
 /* ---- what is in memory ---- */

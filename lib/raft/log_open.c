@@ -34,16 +34,15 @@ int tsm_raft_log_create(const struct tsm_fs *fs, const char *dir,
                         const struct tsm_raft_member *member,
                         const struct tsm_raft_checkpoint *first, struct tsm_err *err)
 {
-    struct tsm_buf temporary = {0};
-    tsm_buf_printf(&temporary, "%s.tmp", dir);
-    const char *path = tsm_buf_cstr(&temporary);
+    char *temporary = tsm_asprintf("%s.tmp", dir);
+    const char *path = temporary;
     int rc = write_first_files(fs, path, member, first, err);
     if (rc == TSM_OK) {
         int e = fs->rename(fs->ctx, path, dir);
         rc = e ? tsm_err_sys(err, -e, "rename %s to %s", path, dir)
                : tsm_fs_sync_parent(fs, dir, err);
     }
-    tsm_buf_release(&temporary);
+    tsm_free(temporary);
     return rc;
 }
 

@@ -26,9 +26,7 @@ static const char MEMBER[] = "tsmnode1", CHECKPOINT[] = "tsmckpt1", MARK[] = "ts
 
 char *tsm_raft_path(const char *dir, const char *name)
 {
-    struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/%s", dir, name);
-    return tsm_buf_detach(&b, NULL);
+    return tsm_asprintf("%s/%s", dir, name);
 }
 
 int tsm_raft_write_at(const struct tsm_fs *fs, int fd, const uint8_t *p, size_t n, uint64_t offset,

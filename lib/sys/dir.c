@@ -50,13 +50,6 @@ int tsm_fs_remove(const struct tsm_fs *fs, const char *path, struct tsm_err *err
     return r < 0 && r != -ENOENT ? tsm_err_sys(err, -r, "remove %s", path) : TSM_OK;
 }
 
-static char *join(const char *dir, const char *name)
-{
-    struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/%s", dir, name);
-    return tsm_buf_detach(&b, NULL);
-}
-
 /* Sets *stays if folders have to stay for their remnants (sys/ignored_files.h). */
 static int remove_tree(const struct tsm_fs *fs, const char *path, bool *stays, struct tsm_err *err)
 {
@@ -66,7 +59,7 @@ static int remove_tree(const struct tsm_fs *fs, const char *path, bool *stays, s
     if (r == TSM_ENOTFOUND)
         return TSM_OK;
     for (size_t i = 0; i < names.n && r == TSM_OK; i++) {
-        char *child = join(path, names.names[i]);
+        char *child = tsm_asprintf("%s/%s", path, names.names[i]);
         struct tsm_fs_stat st;
         if (fs->stat(fs->ctx, child, &st) == 0 && st.is_dir) {
             /* a link first */

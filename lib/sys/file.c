@@ -339,16 +339,15 @@ int tsm_fs_read_file(const struct tsm_fs *fs, const char *path, size_t limit, st
 static int write_whole(const struct tsm_fs *fs, const char *path, struct tsm_str bytes, bool secret,
                        struct tsm_err *err)
 {
-    struct tsm_buf tmp = {0};
-    tsm_buf_printf(&tmp, "%s.tmp", path);
+    char *tmp = tsm_asprintf("%s.tmp", path);
     struct tsm_file f;
-    const char *name = tsm_buf_cstr(&tmp);
+    const char *name = tmp;
     if (secret) /* a file that is there would keep its mode; the open fails if it stays */
         (void)fs->unlink(fs->ctx, name);
     int r = secret ? begin(fs, name, tsm_fs_open_secret(fs, name, O_WRONLY | O_CREAT | O_EXCL), &f,
                            err)
                    : tsm_file_create(fs, name, &f, err);
-    tsm_buf_release(&tmp);
+    tsm_free(tmp);
     if (r == TSM_OK)
         r = tsm_file_write(&f, bytes.p, bytes.n, err);
     if (r == TSM_OK)
@@ -401,14 +400,13 @@ int tsm_fs_link_or_copy(const struct tsm_fs *fs, const char *from, const char *t
     if (e == -EEXIST || e == -ENOENT)
         return tsm_err_sys(err, -e, "link %s to %s", from, to);
     struct tsm_file file = {0};
-    struct tsm_buf temporary = {0};
-    tsm_buf_printf(&temporary, "%s.tmp", to);
-    int r = tsm_file_create(fs, tsm_buf_cstr(&temporary), &file, err);
+    char *temporary = tsm_asprintf("%s.tmp", to);
+    int r = tsm_file_create(fs, temporary, &file, err);
     if (r == TSM_OK)
         r = copy_content(fs, from, &file, err);
     if (r == TSM_OK)
         r = tsm_file_install(&file, to, err);
     tsm_file_abandon(&file);
-    tsm_buf_release(&temporary);
+    tsm_free(temporary);
     return r;
 }

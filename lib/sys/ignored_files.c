@@ -30,13 +30,6 @@ static bool has_desktop_name(const char *name)
            strcmp(name, "Thumbs.db") == 0 || strcmp(name, "desktop.ini") == 0;
 }
 
-static char *path_in(const char *folder, const char *name)
-{
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/%s", folder, name);
-    return tsm_buf_detach(&path, NULL);
-}
-
 /* False for a link that leads nowhere. SMB lists a removed file until it is closed. */
 static bool is_gone(const struct tsm_fs *fs, const char *path)
 {
@@ -51,7 +44,7 @@ bool tsm_fs_is_ignored(const struct tsm_fs *fs, const char *folder, const char *
     struct tsm_fs_stat st;
     if (!has_remnant_name(name) && !has_desktop_name(name))
         return false;
-    char *path = path_in(folder, name);
+    char *path = tsm_asprintf("%s/%s", folder, name);
     bool is = fs->stat(fs->ctx, path, &st) == 0 ? !st.is_dir : is_gone(fs, path);
     tsm_free(path);
     return is;
@@ -76,7 +69,7 @@ static bool visit_all(const struct tsm_fs *fs, const char *folder, visit_fn *vis
     bool all = fs->list(fs->ctx, folder, collect, &names) == 0;
     for (size_t at = 0; all && at < names.len;) {
         const char *name = (const char *)names.data + at;
-        char *path = path_in(folder, name);
+        char *path = tsm_asprintf("%s/%s", folder, name);
         all = visit(fs, folder, name, path);
         tsm_free(path);
         at += strlen(name) + 1;

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "base/alloc.h"
 #include "base/buf.h"
 #include "base/time.h"
 #include "base/banned.h"
@@ -31,14 +32,13 @@ static int on_progress(void *liveness, curl_off_t a, curl_off_t b, curl_off_t c,
 enum tsm_ping tsm_liveness_ping(struct tsm_liveness *l)
 {
     const struct tsm_curl *curl = l->curl;
-    struct tsm_buf url = {0};
     char why[CURL_ERROR_SIZE];
     long status = 0, cause = 0;
     l->handle = l->handle ? l->handle : curl->easy_init();
     if (!l->handle)
         return TSM_PING_REFUSED;
-    tsm_buf_printf(&url, "%s/ping", l->server);
-    const struct tsm_curl_request ping = {.url = tsm_buf_cstr(&url),
+    char *url = tsm_asprintf("%s/ping", l->server);
+    const struct tsm_curl_request ping = {.url = url,
                                           .body = discard,
                                           .header = discard,
                                           .progress = on_progress,
@@ -54,7 +54,7 @@ enum tsm_ping tsm_liveness_ping(struct tsm_liveness *l)
     if (done == CURLE_COULDNT_CONNECT)
         curl->easy_getinfo(l->handle, CURLINFO_OS_ERRNO, &cause);
     curl->easy_setopt(l->handle, CURLOPT_ERRORBUFFER, NULL);
-    tsm_buf_release(&url);
+    tsm_free(url);
     /* A silent name server says nothing about the server. Only the message tells that case. */
     bool timed_out = !status && done == CURLE_OPERATION_TIMEDOUT && !strstr(why, "Resolving");
     if (timed_out || status == 504 || cause == EHOSTUNREACH)

@@ -99,11 +99,10 @@ static int leads_to_data(void *arg, const char *name)
                strstr(name, ".log");
     if (d->levels == 0 && name[strspn(name, "0123456789")])
         return false;
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/%s", d->folder, name);
-    struct descent below = {d->fs, tsm_buf_cstr(&path), d->levels - 1};
+    char *path = tsm_asprintf("%s/%s", d->folder, name);
+    struct descent below = {d->fs, path, d->levels - 1};
     int e = d->fs->list(d->fs->ctx, below.folder, leads_to_data, &below);
-    tsm_buf_release(&path);
+    tsm_free(path);
     return e && e != -ENOENT && e != -ENOTDIR && e != -EACCES && e != -EPERM && e != -ELOOP;
 }
 
@@ -143,15 +142,14 @@ int tsm_name_is_listed(const struct tsm_fs *fs, const char *folder, const char *
 int tsm_name_try(const struct tsm_fs *fs, const char *folder, const char *name, bool *made,
                  struct tsm_err *err)
 {
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/%s", folder, name);
+    char *path = tsm_asprintf("%s/%s", folder, name);
     *made = false;
-    int e = fs->mkdir(fs->ctx, tsm_buf_cstr(&path), 0750);
+    int e = fs->mkdir(fs->ctx, path, 0750);
     int rc = e ? TSM_OK : tsm_name_is_listed(fs, folder, name, made, err);
     if (e && !tsm_name_is_refused(e))
-        rc = tsm_err_sys(err, -e, "create directory %s", tsm_buf_cstr(&path));
+        rc = tsm_err_sys(err, -e, "create directory %s", path);
     if (!e && !*made)
-        fs->rmdir(fs->ctx, tsm_buf_cstr(&path));
-    tsm_buf_release(&path);
+        fs->rmdir(fs->ctx, path);
+    tsm_free(path);
     return rc;
 }

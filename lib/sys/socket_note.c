@@ -11,9 +11,7 @@
 
 static char *note_of(const char *path)
 {
-    struct tsm_buf note = {0};
-    tsm_buf_printf(&note, "%s.path", path);
-    return tsm_buf_detach(&note, NULL);
+    return tsm_asprintf("%s.path", path);
 }
 
 /* If the server has a /tmp of its own, anybody may have made a folder of that name in ours. */

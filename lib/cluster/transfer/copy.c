@@ -42,9 +42,7 @@ struct tsm_copies {
 
 static char *path_of(const struct tsm_copies *c, uint64_t number)
 {
-    struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/%s%" PRIu64, c->raft, PREFIX, number);
-    return tsm_buf_detach(&b, NULL);
+    return tsm_asprintf("%s/%s%" PRIu64, c->raft, PREFIX, number);
 }
 
 static void remove_copy(const struct tsm_copies *c, struct copy *copy)

@@ -41,9 +41,7 @@ char *tsm_exchange_path(const char *dir, const struct tsm_snapshot_file *f)
 
 static char *path_in_shard(const char *shard, struct tsm_str name)
 {
-    struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/%.*s", shard, (int)name.n, name.p);
-    return tsm_buf_detach(&b, NULL);
+    return tsm_asprintf("%s/%.*s", shard, (int)name.n, name.p);
 }
 
 /* ---- gathering ---- */
@@ -66,19 +64,18 @@ static int fetch(const struct tsm_exchange *x, const struct tsm_snapshot_file *f
                  struct tsm_err *err)
 {
     struct tsm_file file = {0};
-    struct tsm_buf part = {0};
-    tsm_buf_printf(&part, "%s.tmp", path);
-    int rc = tsm_file_create(x->fs, tsm_buf_cstr(&part), &file, err);
+    char *part = tsm_asprintf("%s.tmp", path);
+    int rc = tsm_file_create(x->fs, part, &file, err);
     if (rc == TSM_OK)
         rc = x->fetch(x->ctx, f, &file, err);
     if (rc == TSM_OK)
         rc = tsm_file_sync(&file, err);
     if (rc == TSM_OK)
-        rc = check_content(x->fs, tsm_buf_cstr(&part), f, err);
+        rc = check_content(x->fs, part, f, err);
     if (rc == TSM_OK)
         rc = tsm_file_install(&file, path, err);
     tsm_file_abandon(&file);
-    tsm_buf_release(&part);
+    tsm_free(part);
     return rc;
 }
 

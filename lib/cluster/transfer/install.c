@@ -95,10 +95,9 @@ static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint6
     bool in_doubt = !f->digest && tsm_fs_exists(fs, path);
     if (is_fetched(fs, path, size, in_doubt ? ask_digest(raft, copy, number) : f->digest))
         return TSM_OK;
-    struct tsm_buf part = {0};
-    tsm_buf_printf(&part, "%s.tmp", path);
+    char *part = tsm_asprintf("%s.tmp", path);
     snprintf(question, sizeof question, "file %" PRIu64 " %" PRIu64 " 0", copy, number);
-    int rc = tsm_file_create(fs, tsm_buf_cstr(&part), &file, err);
+    int rc = tsm_file_create(fs, part, &file, err);
     if (rc == TSM_OK)
         rc = tsm_raft_ask(raft, tsm_str_of(question), take_content, &(struct arrival){raft, &file},
                           err);
@@ -114,7 +113,7 @@ static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint6
     if (rc == TSM_OK)
         rc = tsm_file_install(&file, path, err);
     tsm_file_abandon(&file);
-    tsm_buf_release(&part);
+    tsm_free(part);
     return rc;
 }
 
@@ -136,21 +135,20 @@ static void take_own_file(const struct tsm_fs *fs, const char *dir,
                           const struct tsm_snapshot_shard *s, const struct tsm_snapshot_file *f,
                           uint64_t digest)
 {
-    struct tsm_buf own = {0};
     struct tsm_map_file map;
     char *shard = tsm_path_shard(dir, s->db, s->rp, s->shard), *path = path_of(dir, s, f);
     char *link = tsm_incoming_path(dir, "own.tmp");
-    tsm_buf_printf(&own, "%s/%.*s", shard, (int)f->name.n, f->name.p);
-    if (tsm_fs_exists(fs, tsm_buf_cstr(&own)) && !tsm_fs_exists(fs, path) &&
+    char *own = tsm_asprintf("%s/%.*s", shard, (int)f->name.n, f->name.p);
+    if (tsm_fs_exists(fs, own) && !tsm_fs_exists(fs, path) &&
         tsm_fs_remove(fs, link, NULL) == TSM_OK &&
-        tsm_fs_link_or_copy(fs, tsm_buf_cstr(&own), link, NULL) == TSM_OK &&
+        tsm_fs_link_or_copy(fs, own, link, NULL) == TSM_OK &&
         tsm_map_open(fs, link, &map, NULL) == TSM_OK) {
         bool same = map.size == f->size && XXH3_64bits(map.data, map.size) == digest;
         tsm_map_close(&map);
         if (same)
             (void)fs->rename(fs->ctx, link, path);
     }
-    tsm_buf_release(&own);
+    tsm_free(own);
     tsm_free(link);
     tsm_free(path);
     tsm_free(shard);
@@ -556,11 +554,10 @@ static int place_shard(const struct tsm_fs *fs, const char *dir, const struct ts
     if (rc == TSM_OK)
         rc = tsm_exchange_list(fs, folder, s, err);
     for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
-        struct tsm_buf to = {0};
         char *from = path_of(dir, s, &s->files[i]);
-        tsm_buf_printf(&to, "%s/%.*s", folder, (int)s->files[i].name.n, s->files[i].name.p);
-        rc = tsm_exchange_place(fs, from, tsm_buf_cstr(&to), err);
-        tsm_buf_release(&to);
+        char *to = tsm_asprintf("%s/%.*s", folder, (int)s->files[i].name.n, s->files[i].name.p);
+        rc = tsm_exchange_place(fs, from, to, err);
+        tsm_free(to);
         tsm_free(from);
     }
     if (rc == TSM_OK)

@@ -373,10 +373,9 @@ static int read_member(const struct tsm_fs *fs, const struct tsm_archive *api, s
     *slash = '\0';
     int rc = tsm_data_make_shard(fs, path, err);
     *slash = '/';
-    struct tsm_buf temporary = {0};
-    tsm_buf_printf(&temporary, "%s.tmp", path);
+    char *temporary = tsm_asprintf("%s.tmp", path);
     if (rc == TSM_OK)
-        rc = tsm_file_create(fs, tsm_buf_cstr(&temporary), &f, err);
+        rc = tsm_file_create(fs, temporary, &f, err);
     uint8_t *piece = tsm_alloc(PIECE);
     while (rc == TSM_OK) {
         la_ssize_t n = api->read_data(a, piece, PIECE);
@@ -389,7 +388,7 @@ static int read_member(const struct tsm_fs *fs, const struct tsm_archive *api, s
     if (rc == TSM_OK)
         rc = tsm_file_install(&f, path, err);
     tsm_file_abandon(&f);
-    tsm_buf_release(&temporary);
+    tsm_free(temporary);
     tsm_free(piece);
     tsm_free(path);
     tsm_free(data);

@@ -114,13 +114,12 @@ static void say(const struct feed *f, const struct lane *lanes, size_t n, const 
 
 static void tell_losses(struct queue *q, const char *why)
 {
-    struct tsm_buf text = {0};
-    tsm_buf_printf(&text, "%" PRIu64 " write%s lost so far, with %" PRIu64 " point%s",
-                   q->lost_writes, q->lost_writes == 1 ? "" : "s", q->lost_points,
-                   q->lost_points == 1 ? "" : "s");
-    say(q->feed, q->lanes, q->nlanes, why, tsm_buf_cstr(&text));
+    char *text = tsm_asprintf("%" PRIu64 " write%s lost so far, with %" PRIu64 " point%s",
+                              q->lost_writes, q->lost_writes == 1 ? "" : "s", q->lost_points,
+                              q->lost_points == 1 ? "" : "s");
+    say(q->feed, q->lanes, q->nlanes, why, text);
     q->told = q->lost_writes;
-    tsm_buf_release(&text);
+    tsm_free(text);
 }
 
 /* why NULL: the caller tells. */

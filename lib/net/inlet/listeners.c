@@ -51,16 +51,14 @@ int tsm_listeners_start(const struct tsm_listeners_options *opt, struct tsm_list
 void tsm_listeners_warn(const struct tsm_listeners *l)
 {
     for (const struct tsm_collector *c = l->all; c < l->all + l->n; c++) {
-        struct tsm_buf text = {0};
         if (tsm_listening_on_loopback(&c->sockets))
             continue;
-        tsm_buf_printf(&text,
-                       "warning: --auth does not protect the %s port %s: whoever reaches it can "
-                       "write to database '%s'",
-                       c->listener.graphite ? "Graphite" : "UDP", c->listener.bind,
-                       c->listener.database);
-        l->opt.log(l->opt.log_ctx, tsm_buf_cstr(&text));
-        tsm_buf_release(&text);
+        char *text = tsm_asprintf(
+            "warning: --auth does not protect the %s port %s: whoever reaches it can "
+            "write to database '%s'",
+            c->listener.graphite ? "Graphite" : "UDP", c->listener.bind, c->listener.database);
+        l->opt.log(l->opt.log_ctx, text);
+        tsm_free(text);
     }
 }
 

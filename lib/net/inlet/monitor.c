@@ -29,10 +29,9 @@ static void lose(void *ctx, uint64_t n, bool rejected, const char *why)
 {
     (void)rejected;
     struct tsm_monitor *m = ctx;
-    struct tsm_buf text = {0};
-    tsm_buf_printf(&text, "_internal: %llu points lost: %s", (unsigned long long)n, why);
-    m->log(m->log_ctx, tsm_buf_cstr(&text));
-    tsm_buf_release(&text);
+    char *text = tsm_asprintf("_internal: %llu points lost: %s", (unsigned long long)n, why);
+    m->log(m->log_ctx, text);
+    tsm_free(text);
 }
 
 /* Tags may have names that users chose. False: no line can have them, which is told. */

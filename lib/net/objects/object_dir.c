@@ -82,19 +82,15 @@ static bool read_file_name(const char *text, struct tsm_object *o)
 
 static char *folder_of(const struct tsm_object_dir *d, struct tsm_str name)
 {
-    struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/%.*s", d->objects, (int)name.n, name.p);
-    return tsm_buf_detach(&b, NULL);
+    return tsm_asprintf("%s/%.*s", d->objects, (int)name.n, name.p);
 }
 
 /* DIR/objects/NAME/=VERSION-DIGEST */
 static char *path_of(const char *folder, const struct tsm_object *o)
 {
-    struct tsm_buf b = {0};
     char name[FILE_NAME];
     file_name(name, o);
-    tsm_buf_printf(&b, "%s/%s", folder, name);
-    return tsm_buf_detach(&b, NULL);
+    return tsm_asprintf("%s/%s", folder, name);
 }
 
 /* ---- versions -------------------------------------------------------------------------------- */
@@ -293,20 +289,19 @@ int tsm_object_begin(struct tsm_object_dir *d, struct tsm_str name, uint64_t siz
     if (rc != TSM_OK)
         return rc;
     struct tsm_object_new *n = tsm_calloc(1, sizeof *n);
-    struct tsm_buf path = {0};
     n->d = d;
     n->name = tsm_strndup(name.p, name.n);
     n->digest = XXH3_createState();
     XXH3_64bits_reset(n->digest);
-    tsm_buf_printf(&path, "%s/incoming/%llu", d->dir, atomic_fetch_add(&d->incoming, 1));
-    rc = tsm_file_create(d->fs, tsm_buf_cstr(&path), &n->file, err);
+    char *path = tsm_asprintf("%s/incoming/%llu", d->dir, atomic_fetch_add(&d->incoming, 1));
+    rc = tsm_file_create(d->fs, path, &n->file, err);
     n->file.sync_once = true;
     if (rc == TSM_OK && size) {
         int e = d->fs->allocate(d->fs->ctx, n->file.fd, (off_t)size);
         if (e == -ENOSPC || e == -EDQUOT)
             rc = tsm_err_set(err, TSM_ENOSPC, "the store is full");
     }
-    tsm_buf_release(&path);
+    tsm_free(path);
     if (rc == TSM_OK)
         *out = n;
     else
@@ -455,10 +450,9 @@ int tsm_object_check(struct tsm_object_dir *d, struct tsm_str name, struct tsm_e
 
 static int make_folder(const struct tsm_object_dir *d, const char *name, struct tsm_err *err)
 {
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/%s", d->dir, name);
-    int rc = tsm_fs_make_dirs(d->fs, tsm_buf_cstr(&path), err);
-    tsm_buf_release(&path);
+    char *path = tsm_asprintf("%s/%s", d->dir, name);
+    int rc = tsm_fs_make_dirs(d->fs, path, err);
+    tsm_free(path);
     return rc;
 }
 

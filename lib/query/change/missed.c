@@ -3,6 +3,7 @@
  */
 #include "query/change/missed.h"
 
+#include "base/alloc.h"
 #include "query/change/change_place.h"
 #include "store/inventory/inventory.h"
 #include "store/disk/shard_lock.h"
@@ -28,14 +29,14 @@ static int open_shard(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t 
                       struct tsm_shard **s, struct tsm_err *err)
 {
     const struct stale_file *f = ctx;
-    struct tsm_buf path = {0};
     (void)db, (void)rp;
     if (id != f->shard)
         return TSM_ENOTFOUND;
-    tsm_buf_printf(&path, "%s/%.*s.tsm", f->inventory->folder, (int)strcspn(f->name, "."), f->name);
-    char *paths[] = {tsm_buf_cstr(&path)};
+    char *path = tsm_asprintf("%s/%.*s.tsm", f->inventory->folder, (int)strcspn(f->name, "."),
+                              f->name);
+    char *paths[] = {path};
     int rc = tsm_shard_open_files(f->inventory->fs, paths, 1, NULL, s, err);
-    tsm_buf_release(&path);
+    tsm_free(path);
     return rc;
 }
 
