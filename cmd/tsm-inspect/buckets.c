@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/num.h"
 #include "meta/meta_new.h"
 #include "meta/meta_rules.h"
 #include "tsm-inspect/inspect.h"
@@ -194,11 +195,6 @@ static int give_name(struct tsm_buckets *l, const struct wish *wishes, size_t i,
 
 /* ---- meta.db ---- */
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static int add_to_meta(struct tsm_meta *m, const struct tsm_v2_bucket *b, struct tsm_err *err)
 {
     int rc = add_policy(m, b->db, b->rp, err);
@@ -210,9 +206,9 @@ static int add_to_meta(struct tsm_meta *m, const struct tsm_v2_bucket *b, struct
                                                        rp->duration);
     for (size_t i = 0; i < b->shards.ngroups; i++) {
         const struct tsm_shard_group *g = &b->shards.groups[i];
-        m->max_shard_group_id = larger(m->max_shard_group_id, g->id);
+        m->max_shard_group_id = tsm_max_u64(m->max_shard_group_id, g->id);
         for (size_t k = 0; k < g->nshards; k++)
-            m->max_shard_id = larger(m->max_shard_id, g->shards[k]);
+            m->max_shard_id = tsm_max_u64(m->max_shard_id, g->shards[k]);
         if (g->deleted_at || !g->nshards)
             continue;
         TSM_META_ROOM(&m->arena, rp->groups, rp->ngroups, rp->capgroups);

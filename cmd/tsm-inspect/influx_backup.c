@@ -36,12 +36,6 @@ static bool cut_end(struct tsm_str *s, const char *end)
     return has;
 }
 
-static bool ends_with(const char *name, const char *end)
-{
-    struct tsm_str s = tsm_str_of(name);
-    return cut_end(&s, end);
-}
-
 /* Cuts off `mark` and a number of at least so many digits. */
 static bool cut_number(struct tsm_str *s, const char *mark, size_t digits, uint64_t *number)
 {
@@ -87,7 +81,7 @@ static bool has_backup(const struct tsm_names *names, bool *portable)
     bool legacy = false, archives = false;
     *portable = has_buckets(names);
     for (size_t i = 0; i < names->n; i++) {
-        *portable |= ends_with(names->names[i], ".manifest");
+        *portable |= tsm_has_suffix(names->names[i], ".manifest");
         archives |= is_portable_archive(names->names[i]);
         legacy |= parse_legacy(names->names[i], &part);
     }
@@ -209,7 +203,7 @@ static int list_portable(struct listing *l, bool incremental, struct tsm_err *er
     int rc = TSM_OK;
     size_t last = 0;
     for (size_t i = 0; i < l->names.n && rc == TSM_OK; i++)
-        if (ends_with(l->names.names[i], ".manifest")) {
+        if (tsm_has_suffix(l->names.names[i], ".manifest")) {
             last = i;
             rc = add_manifest(l, i, err);
         }
@@ -279,7 +273,7 @@ static int list_buckets(struct listing *l, struct tsm_err *err)
     for (l->manifest = l->names.n; rc == TSM_OK && l->manifest-- > 0;) {
         struct tsm_err failure;
         json_t *manifest = NULL;
-        if (!ends_with(l->names.names[l->manifest], ".manifest"))
+        if (!tsm_has_suffix(l->names.names[l->manifest], ".manifest"))
             continue;
         const char *path = path_of(l, l->names.names[l->manifest]);
         last = last > l->manifest ? last : l->manifest;
@@ -311,7 +305,7 @@ static int list_legacy(struct listing *l, struct tsm_err *err)
         const char *name = l->names.names[i];
         if (parse_legacy(name, &part))
             add_part(l, name, part);
-        else if (ends_with(name, ".pending"))
+        else if (tsm_has_suffix(name, ".pending"))
             rc = tsm_verify_report(l->v, TSM_FINDING_FAULT, err,
                                    "%s/%s: influxd backup did not finish", l->dir, name);
     }

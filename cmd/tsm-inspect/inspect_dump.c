@@ -338,12 +338,6 @@ static int dump_meta(struct tsm_dump *d, const char *path, struct tsm_err *err)
 
 /* ---- operands -------------------------------------------------------------------------------- */
 
-static bool ends_with(const char *name, const char *suffix)
-{
-    size_t n = strlen(name), m = strlen(suffix);
-    return n > m && strcmp(name + n - m, suffix) == 0;
-}
-
 static int dump_file(struct tsm_dump *d, const char *path, struct tsm_err *err)
 {
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
@@ -351,7 +345,7 @@ static int dump_file(struct tsm_dump *d, const char *path, struct tsm_err *err)
     d->files++;
     if (strcmp(name, "meta.db") == 0)
         return dump_meta(d, path, err);
-    if (ends_with(path, ".tombstone"))
+    if (tsm_has_suffix(path, ".tombstone"))
         return dump_tombstone(d, path, err);
     if (tsm_influx_wal_name(tsm_str_of(name), &id))
         return tsm_dump_influx_log(d, path, err);

@@ -65,9 +65,7 @@ static void encode(const struct tsm_cluster_backup *b, struct tsm_buf *out)
         tsm_pack_number(out, b->parts[i].id);
         tsm_pack_number(out, b->parts[i].seal);
     }
-    uint64_t sum = tsm_hash(tsm_buf_view(out));
-    tsm_put_be64(tsm_buf_room(out, CHECKSUM), sum);
-    out->len += CHECKSUM;
+    tsm_pack_be64(out, tsm_hash(tsm_buf_view(out)));
     tsm_buf_release(&meta);
 }
 

@@ -23,20 +23,14 @@ enum {
     GAP = 16, /* plus its fault: the state of a gap */
 };
 
-static bool ends_with(const char *name, const char *end)
-{
-    size_t n = strlen(name), m = strlen(end);
-    return n > m && strcmp(name + n - m, end) == 0;
-}
-
 enum tsm_file_kind tsm_file_kind(const char *name)
 {
     uint32_t number;
-    if (ends_with(name, ".tsm"))
+    if (tsm_has_suffix(name, ".tsm"))
         return TSM_KIND_TSM;
-    if (ends_with(name, ".tsm" TSM_TAIL_SUFFIX))
+    if (tsm_has_suffix(name, ".tsm" TSM_TAIL_SUFFIX))
         return TSM_KIND_TAIL;
-    if (ends_with(name, ".tombstone"))
+    if (tsm_has_suffix(name, ".tombstone"))
         return TSM_KIND_TOMBSTONE;
     bool is_log = tsm_influx_wal_name(tsm_str_of(name), &number) ||
                   tsm_wal_name_parse(tsm_str_of(name), &number);
@@ -421,9 +415,7 @@ void tsm_manifest_encode(const struct tsm_manifest *m, struct tsm_buf *out)
     s.level = m->nested ? VERSION_NESTED : m->ngaps ? VERSION_WITH_GAPS : VERSION;
     s.senders = tsm_buf_view(&notes);
     tsm_snapshot_encode(&s, out);
-    uint64_t sum = tsm_hash(tsm_str((const char *)out->data + start, out->len - start));
-    tsm_put_be64(tsm_buf_room(out, CHECKSUM), sum);
-    out->len += CHECKSUM;
+    tsm_pack_be64(out, tsm_hash(tsm_str((const char *)out->data + start, out->len - start)));
     tsm_snapshot_release(&s);
     tsm_buf_release(&notes);
 }

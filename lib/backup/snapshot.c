@@ -75,8 +75,7 @@ void tsm_snapshot_encode(const struct tsm_snapshot *s, struct tsm_buf *out)
             tsm_pack_text(out, f->name);
             tsm_pack_number(out, f->size);
             tsm_pack_number(out, tsm_zigzag(f->mtime));
-            tsm_put_be64(tsm_buf_room(out, 8), f->digest);
-            out->len += 8;
+            tsm_pack_be64(out, f->digest);
         }
     }
     if (s->level >= TSM_LEVEL_MAP)

@@ -32,4 +32,14 @@ size_t tsm_format_float_plain(char *p, double v); /* strconv 'f', -1: never an e
 /* strconv 'g', -1: 1e+06 from 1e6 on, 1e-05 below 1e-4 */
 size_t tsm_format_float_g(char *p, double v);
 
+static inline uint64_t tsm_min_u64(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static inline uint64_t tsm_max_u64(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
 #endif

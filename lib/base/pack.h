@@ -19,6 +19,19 @@ static inline void tsm_pack_text(struct tsm_buf *out, struct tsm_str s)
     tsm_buf_str(out, s);
 }
 
+/* These append a big-endian integer of a fixed width. */
+static inline void tsm_pack_be32(struct tsm_buf *out, uint32_t v)
+{
+    tsm_put_be32(tsm_buf_room(out, sizeof v), v);
+    out->len += sizeof v;
+}
+
+static inline void tsm_pack_be64(struct tsm_buf *out, uint64_t v)
+{
+    tsm_put_be64(tsm_buf_room(out, sizeof v), v);
+    out->len += sizeof v;
+}
+
 /* What is left to read. After a function has returned false the rest means nothing. */
 struct tsm_unpacker {
     const uint8_t *p, *end;

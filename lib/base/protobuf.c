@@ -2,6 +2,7 @@
 #include "base/protobuf.h"
 
 #include "base/bytes.h"
+#include "base/pack.h"
 #include "base/banned.h"
 
 int tsm_pb_next(struct tsm_pb_reader *r, struct tsm_pb_field *f)
@@ -46,28 +47,23 @@ int tsm_pb_next(struct tsm_pb_reader *r, struct tsm_pb_field *f)
     return 1;
 }
 
-static void put_uvarint(struct tsm_buf *out, uint64_t v)
-{
-    out->len += tsm_put_uvarint(tsm_buf_room(out, TSM_VARINT_MAX), v);
-}
-
 void tsm_pb_put_varint(struct tsm_buf *out, uint32_t number, uint64_t v)
 {
-    put_uvarint(out, (uint64_t)number << 3 | TSM_PB_VARINT);
-    put_uvarint(out, v);
+    tsm_pack_number(out, (uint64_t)number << 3 | TSM_PB_VARINT);
+    tsm_pack_number(out, v);
 }
 
 void tsm_pb_put_fixed64(struct tsm_buf *out, uint32_t number, uint64_t v)
 {
-    put_uvarint(out, (uint64_t)number << 3 | TSM_PB_FIXED64);
+    tsm_pack_number(out, (uint64_t)number << 3 | TSM_PB_FIXED64);
     for (unsigned shift = 0; shift < 64; shift += 8)
         tsm_buf_byte(out, (uint8_t)(v >> shift));
 }
 
 void tsm_pb_put_bytes(struct tsm_buf *out, uint32_t number, struct tsm_str s)
 {
-    put_uvarint(out, (uint64_t)number << 3 | TSM_PB_BYTES);
-    put_uvarint(out, s.n);
+    tsm_pack_number(out, (uint64_t)number << 3 | TSM_PB_BYTES);
+    tsm_pack_number(out, s.n);
     tsm_buf_str(out, s);
 }
 

@@ -42,4 +42,22 @@ static inline bool tsm_str_starts(struct tsm_str s, struct tsm_str prefix)
     return s.n >= prefix.n && (prefix.n == 0 || memcmp(s.p, prefix.p, prefix.n) == 0);
 }
 
+/* Whether name ends in suffix and has at least one byte before it. */
+static inline bool tsm_has_suffix(const char *name, const char *suffix)
+{
+    size_t n = strlen(name), m = strlen(suffix);
+    return n > m && strcmp(name + n - m, suffix) == 0;
+}
+
+/* Returns s without the ASCII white space at its ends. */
+static inline struct tsm_str tsm_str_trim(struct tsm_str s)
+{
+    static const char space[] = " \t\n\v\f\r";
+    while (s.n && memchr(space, s.p[s.n - 1], sizeof space - 1))
+        s.n--;
+    for (; s.n && memchr(space, s.p[0], sizeof space - 1); s.n--)
+        s.p++;
+    return s;
+}
+
 #endif

@@ -29,18 +29,12 @@ int tsm_ask(struct tsm_asker *a, struct tsm_str text, bool needs_tags, struct ts
                      : tsm_query_run(&a->options, text, sink, rows, err);
 }
 
-static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s;
-    return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
-}
-
 int tsm_ask_rows(struct tsm_asker *a, struct tsm_str query, tsm_row_fn *take, void *ctx,
                  struct tsm_err *err)
 {
     uint64_t rows = 0;
     struct tsm_row_sink s = tsm_row_sink(take, ctx);
-    s.sink.statement_end = end_statement;
+    s.sink.statement_end = tsm_sink_fail_on_error;
     return tsm_ask(a, query, false, &s.sink, &rows, err);
 }
 

@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/map.h"
+#include "base/pack.h"
 #include "base/time.h"
 #include "base/banned.h"
 
@@ -100,17 +101,6 @@ static void table_grow(struct table *t, uint32_t stamp)
     tsm_free(old);
 }
 
-static inline void add_varint(struct tsm_buf *out, uint64_t v)
-{
-    out->len += tsm_put_uvarint(tsm_buf_room(out, TSM_VARINT_MAX), v);
-}
-
-static inline void add_text(struct tsm_buf *out, struct tsm_str s)
-{
-    add_varint(out, s.n);
-    tsm_buf_str(out, s);
-}
-
 /* The number of a text, which is a new one when it equals the count before. */
 static inline uint32_t table_number(struct table *t, struct tsm_str text, uint64_t hash,
                                     uint32_t stamp)
@@ -122,7 +112,7 @@ static inline uint32_t table_number(struct table *t, struct tsm_str text, uint64
         if (t->entries[i].hash == hash && tsm_str_eq(t->entries[i].text, text))
             return t->entries[i].number;
     t->entries[i] = (struct entry){text, hash, t->n, stamp};
-    add_text(&t->bytes, text);
+    tsm_pack_text(&t->bytes, text);
     return t->n++;
 }
 
@@ -234,7 +224,7 @@ static void add_points(struct tsm_batch_encoder *e, const struct tsm_points *poi
 
 static void add_table(struct tsm_buf *out, const struct table *t)
 {
-    add_varint(out, t->n);
+    tsm_pack_number(out, t->n);
     tsm_buf_str(out, tsm_buf_view(&t->bytes));
 }
 
@@ -262,7 +252,7 @@ void tsm_batch_encode(struct tsm_batch_encoder *e, const struct tsm_points *poin
     tsm_buf_room(out, e->keys.bytes.len + e->names.bytes.len + e->points.len + 3 * TSM_VARINT_MAX);
     add_table(out, &e->keys);
     add_table(out, &e->names);
-    add_varint(out, n);
+    tsm_pack_number(out, n);
     tsm_buf_str(out, tsm_buf_view(&e->points));
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/names.h"
+#include "base/pack.h"
 #include "base/sort.h"
 #include "format/dense_index.h"
 #include "format/series_key.h"
@@ -331,12 +332,6 @@ static void sort_tags(struct making *m)
         merge_pieces(m, &m->tags[i]);
 }
 
-static void add_number(struct tsm_buf *b, uint32_t v)
-{
-    tsm_put_be32(tsm_buf_room(b, 4), v);
-    b->len += 4;
-}
-
 static void add_text(struct tsm_buf *b, struct tsm_str s)
 {
     tsm_put_be16(tsm_buf_room(b, 2), (uint16_t)s.n);
@@ -356,9 +351,9 @@ static void write_tag(struct making *m, const struct tag *t)
             nvalues++;
         }
     add_text(&m->names, t->name);
-    add_number(&m->names, nvalues);
-    add_number(&m->names, (uint32_t)t->norder);
-    add_number(&m->names, (uint32_t)order);
+    tsm_pack_be32(&m->names, nvalues);
+    tsm_pack_be32(&m->names, (uint32_t)t->norder);
+    tsm_pack_be32(&m->names, (uint32_t)order);
 }
 
 static int by_name(const void *x, const void *y)
@@ -384,14 +379,14 @@ static void end_measurement(struct making *m, size_t end)
 
     add_text(&m->names, m->name);
     tsm_buf_byte(&m->names, m->tagged);
-    add_number(&m->names, (uint32_t)m->fields.n);
+    tsm_pack_be32(&m->names, (uint32_t)m->fields.n);
     tsm_sort(m->fields.items, m->fields.n, sizeof *m->fields.items, by_name_and_type);
     for (size_t i = 0; i < m->fields.n; i++) {
         tsm_buf_byte(&m->names, (uint8_t)m->fields.items[i].kind);
         add_text(&m->names, m->fields.items[i].s);
     }
     size_t ntags = m->tag_names.n;
-    add_number(&m->names, (uint32_t)ntags);
+    tsm_pack_be32(&m->names, (uint32_t)ntags);
     tsm_sort(m->tags, ntags, sizeof *m->tags, by_name);
     for (size_t i = 0; i < ntags; i++) {
         write_tag(m, &m->tags[i]);
@@ -401,11 +396,11 @@ static void end_measurement(struct making *m, size_t end)
         tsm_buf_release(&m->tags[i].first);
     }
 
-    add_number(&m->directory, m->first[0]);
-    add_number(&m->directory, (uint32_t)end);
-    add_number(&m->directory, (uint32_t)m->nseries);
-    add_number(&m->directory, series);
-    add_number(&m->directory, names);
+    tsm_pack_be32(&m->directory, m->first[0]);
+    tsm_pack_be32(&m->directory, (uint32_t)end);
+    tsm_pack_be32(&m->directory, (uint32_t)m->nseries);
+    tsm_pack_be32(&m->directory, series);
+    tsm_pack_be32(&m->directory, names);
     tsm_name_set_release(&m->fields);
     tsm_name_set_release(&m->tag_names);
     tsm_arena_release(&m->arena);

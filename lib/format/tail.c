@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/pack.h"
 #include "format/dense_index.h"
 #include "format/tsm_file.h"
 #include "base/banned.h"
@@ -35,9 +36,7 @@ void tsm_tail_put(struct tsm_buf *out, const struct tsm_tail *t)
     out->len += FIXED;
     put_text(out, t->object.pool);
     put_text(out, t->object.name);
-    uint64_t sum = XXH3_64bits(out->data + start, out->len - start);
-    tsm_put_be64(tsm_buf_room(out, 8), sum);
-    out->len += 8;
+    tsm_pack_be64(out, XXH3_64bits(out->data + start, out->len - start));
 }
 
 static bool get_text(const uint8_t *p, size_t len, size_t *at, struct tsm_str *s)

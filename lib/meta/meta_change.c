@@ -114,8 +114,8 @@ struct tsm_rp *tsm_meta_rp(const struct tsm_database *db, struct tsm_str name)
     return NULL;
 }
 
-static int need_database(const struct tsm_meta *m, struct tsm_str name, struct tsm_database **db,
-                         struct tsm_err *err)
+int tsm_meta_need_database(const struct tsm_meta *m, struct tsm_str name, struct tsm_database **db,
+                           struct tsm_err *err)
 {
     *db = tsm_meta_database(m, name);
     return *db ? TSM_OK
@@ -272,7 +272,7 @@ int tsm_meta_create_rp(struct tsm_meta *m, struct tsm_str database, const struct
     if (rc == TSM_OK)
         rc = check_rp(&rp, err);
     if (rc == TSM_OK)
-        rc = need_database(m, database, &db, err);
+        rc = tsm_meta_need_database(m, database, &db, err);
     const struct tsm_rp *old = rc ? NULL : tsm_meta_rp(db, rp.name);
     if (old && !limits_match(spec, old))
         return tsm_err_set(err, TSM_EQUERY, "retention policy already exists");
@@ -283,7 +283,7 @@ int tsm_meta_alter_rp(struct tsm_meta *m, struct tsm_str database, const struct 
                       struct tsm_err *err)
 {
     struct tsm_database *db;
-    int rc = need_database(m, database, &db, err);
+    int rc = tsm_meta_need_database(m, database, &db, err);
     if (rc)
         return rc;
     struct tsm_rp *rp = tsm_meta_rp(db, spec->name);

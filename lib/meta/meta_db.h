@@ -164,6 +164,9 @@ void tsm_meta_unref(const struct tsm_meta *shared);
 
 /* NULL: none */
 struct tsm_database *tsm_meta_database(const struct tsm_meta *m, struct tsm_str name);
+/* The same, but a missing database is an error: TSM_EQUERY, "database not found". */
+int tsm_meta_need_database(const struct tsm_meta *m, struct tsm_str name, struct tsm_database **db,
+                           struct tsm_err *err);
 /* name empty: the default policy. NULL: none. */
 struct tsm_rp *tsm_meta_rp(const struct tsm_database *db, struct tsm_str name);
 

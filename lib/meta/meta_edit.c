@@ -154,14 +154,6 @@ static int edit_drain(struct tsm_meta *m, const struct tsm_map_edit *e, struct t
 
 /* ---- placements ------------------------------------------------------------------------------ */
 
-static int need_database(const struct tsm_meta *m, struct tsm_str name, struct tsm_database **db,
-                         struct tsm_err *err)
-{
-    *db = tsm_meta_database(m, name);
-    return *db ? TSM_OK
-               : tsm_err_set(err, TSM_EQUERY, "database not found: %.*s", (int)name.n, name.p);
-}
-
 static void set_slots(struct tsm_meta *m, struct tsm_placement *p, const uint64_t *groups, size_t n)
 {
     p->slots.items = tsm_arena_alloc(&m->arena, n * sizeof *groups);
@@ -209,7 +201,7 @@ static int edit_place(struct tsm_meta *m, const struct tsm_map_edit *e, struct t
     struct tsm_database *db;
     if (e->group && !e->measurements.n)
         return note_told(m, e->group, err);
-    int rc = need_database(m, e->database, &db, err);
+    int rc = tsm_meta_need_database(m, e->database, &db, err);
     if (rc == TSM_OK && m->map.ngroups == 0)
         rc = tsm_err_set(err, TSM_EQUERY, "no group takes points yet");
     struct tsm_group_entry *g = NULL;
@@ -261,7 +253,7 @@ static int check_set(const struct tsm_meta *m, const struct tsm_placement *old,
 static int edit_set(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm_err *err)
 {
     struct tsm_database *db;
-    int rc = need_database(m, e->database, &db, err);
+    int rc = tsm_meta_need_database(m, e->database, &db, err);
     if (rc)
         return rc;
     if (e->measurements.n != 1 || e->slots.n != (e->tag.n ? TSM_SLOTS : 1) ||

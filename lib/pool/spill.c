@@ -14,6 +14,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/num.h"
 #include "base/time.h"
 #include "sys/ignored_files.h"
 #include "sys/space.h"
@@ -53,11 +54,6 @@ static uint64_t end_of(struct tsm_range r)
     return r.offset + r.size;
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* ---- the ring -------------------------------------------------------------------------------- */
 
 /* A file that a crash leaves before the unlink is empty, and goes when the cache is trimmed. */
@@ -73,7 +69,7 @@ static bool open_file(struct tsm_spill *s)
     s->fd = tsm_fs_open_secret(fs, path, O_RDWR | O_CREAT | O_EXCL);
     if (s->fd >= 0) {
         tsm_fs_unlink(fs, path);
-        s->size = least(room / 4, ON_DISK);
+        s->size = tsm_min_u64(room / 4, ON_DISK);
     }
     tsm_free(path);
     return s->fd >= 0;
@@ -238,7 +234,7 @@ size_t tsm_spill_claim(struct tsm_spill *s, const struct tsm_remote_object *o,
             from = end_of(e->claim.range);
             continue;
         }
-        uint64_t to = e ? least(e->claim.range.offset, end) : end;
+        uint64_t to = e ? tsm_min_u64(e->claim.range.offset, end) : end;
         struct tsm_spill_claim c = {.digest = o->digest, .range = {from, to - from}};
         if (!reserve(s, c.range.size, &c.at))
             break;
@@ -287,7 +283,8 @@ bool tsm_spill_read(struct tsm_spill *s, const struct tsm_remote_object *o, stru
             pthread_cond_wait(&s->landed, &s->mutex);
             continue;
         }
-        uint64_t at = position(s, &e->claim, from), n = least(end_of(e->claim.range), end) - from;
+        uint64_t at = position(s, &e->claim, from),
+                 n = tsm_min_u64(end_of(e->claim.range), end) - from;
         if (s->memory)
             memcpy(to, s->memory + at, n);
         else if (s->fs->pread(s->fs->ctx, s->fd, to, n, (off_t)at) != (ssize_t)n)

@@ -480,16 +480,11 @@ static int pass_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm
     return j->to->rows(j->to, rows, err);
 }
 
-static int pass_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s;
-    return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
-}
-
 static int explain(struct scope *s, const struct tsm_statement *st, struct tsm_sink *sink,
                    struct tsm_err *err)
 {
-    struct joining j = {.sink = {NULL, pass_series, pass_rows, NULL, pass_end, NULL}, .to = sink};
+    struct joining j = {.sink = {NULL, pass_series, pass_rows, NULL, tsm_sink_fail_on_error, NULL},
+                        .to = sink};
     struct tsm_buf text = {0};
     size_t asked = 0;
     int rc = renew_for(s, st->u.select->sources, st->u.select->nsources, s->database,

@@ -70,16 +70,10 @@ static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
     return rc;
 }
 
-static int on_statement_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s;
-    return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
-}
-
 struct tsm_shard_list *tsm_shard_list_new(void)
 {
     struct tsm_shard_list *l = tsm_calloc(1, sizeof *l);
-    l->sink = (struct tsm_sink){NULL, on_series, on_rows, NULL, on_statement_end, NULL};
+    l->sink = (struct tsm_sink){NULL, on_series, on_rows, NULL, tsm_sink_fail_on_error, NULL};
     return l;
 }
 

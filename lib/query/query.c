@@ -360,16 +360,6 @@ static int authorize(struct tsm_query_ctx *q, const struct tsm_ast *ast, struct 
     return rc == TSM_OK ? TSM_OK : tsm_err_wrap(err, rc, "error authorizing query");
 }
 
-static struct tsm_str trim(struct tsm_str s)
-{
-    static const char space[] = " \t\n\v\f\r";
-    while (s.n && memchr(space, s.p[s.n - 1], sizeof space - 1))
-        s.n--;
-    for (; s.n && memchr(space, s.p[0], sizeof space - 1); s.n--)
-        s.p++;
-    return s;
-}
-
 /* Memory in bytes that the backend may hold for SELECT INTO. */
 static size_t write_memory(const struct tsm_backend *backend, const struct tsm_ast *ast)
 {
@@ -419,7 +409,7 @@ static int run_text(const struct tsm_query_options *opt, struct tsm_str text, st
 {
     struct tsm_ast ast;
     struct tsm_err cause = {0};
-    int rc = tsm_parse_query_bound(trim(text), opt->bindings, opt->dialect, &ast, &cause);
+    int rc = tsm_parse_query_bound(tsm_str_trim(text), opt->bindings, opt->dialect, &ast, &cause);
     if (rc == TSM_OK) {
         rc = tsm_query_run_parsed(opt, &ast, sink, rows, err);
     } else {

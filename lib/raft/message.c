@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/pack.h"
 #include "base/banned.h"
 
 enum {
@@ -104,12 +105,6 @@ static bool has_body(const struct raft_message *m)
 
 /* ---- writing ---- */
 
-static void add64(struct tsm_buf *out, uint64_t v)
-{
-    tsm_put_be64(tsm_buf_room(out, 8), v);
-    out->len += 8;
-}
-
 static void add_entry(struct tsm_buf *out, const struct tsm_raft_log_entry *e)
 {
     uint8_t *p = tsm_buf_room(out, ENTRY_HEAD + e->len);
@@ -136,20 +131,20 @@ void tsm_raft_message_encode(const struct tsm_raft_message *m, struct tsm_buf *o
     out->len += 5;
     const uint64_t fixed[] = {m->cluster, m->from, m->to, *n.term, m->address.n};
     for (size_t i = 0; i < sizeof fixed / sizeof *fixed; i++)
-        add64(out, fixed[i]);
+        tsm_pack_be64(out, fixed[i]);
     for (size_t i = 0; i < n.nwide; i++)
-        add64(out, *n.wide[i]);
+        tsm_pack_be64(out, *n.wide[i]);
     for (size_t i = 0; i < n.nflags; i++)
-        add64(out, *n.flags[i]);
+        tsm_pack_be64(out, *n.flags[i]);
     for (size_t i = 0; i < n.nshorts; i++)
-        add64(out, *n.shorts[i]);
+        tsm_pack_be64(out, *n.shorts[i]);
     tsm_buf_str(out, m->address);
     for (unsigned i = 0; has_entries(&core) && i < core.append_entries.n_entries; i++)
         add_entry(out, &m->entries[i]);
     if (has_body(&core))
         tsm_buf_str(out, m->body);
     if (core.type == RAFT_INSTALL_SNAPSHOT) {
-        add64(out, m->checkpoint.members.n);
+        tsm_pack_be64(out, m->checkpoint.members.n);
         tsm_buf_str(out, m->checkpoint.members);
         tsm_buf_str(out, m->checkpoint.bytes);
     }

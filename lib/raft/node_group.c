@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/num.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "raft/message.h"
@@ -20,16 +21,6 @@ enum {
     HANGS_MS = 2000,   /* a turn of the node's thread takes so long only when the disk hangs */
     CHANGE_MS = 10000, /* for a change that an administrator wants */
 };
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 static uint64_t ms_since(int64_t then, int64_t now)
 {
@@ -61,9 +52,9 @@ struct tsm_raft_known *tsm_raft_find_known(struct tsm_raft_node *n, uint64_t id)
 static void inherit_ack(const struct tsm_raft_node *n, struct tsm_raft_known *k, int64_t now)
 {
     const struct tsm_raft_ack *a = &k->member.ack;
-    k->answered_at = now - (int64_t)smaller(a->silent_ms, UINT32_MAX) * TSM_MSEC;
+    k->answered_at = now - (int64_t)tsm_min_u64(a->silent_ms, UINT32_MAX) * TSM_MSEC;
     k->lag = (struct tsm_raft_lag){n->committed, now,
-                                   now - (int64_t)smaller(a->behind_ms, UINT32_MAX) * TSM_MSEC};
+                                   now - (int64_t)tsm_min_u64(a->behind_ms, UINT32_MAX) * TSM_MSEC};
 }
 
 /* Heartbeats are acknowledged, too, so the leader also observes the members of an idle group. */
@@ -119,7 +110,7 @@ static bool is_fresh(const struct tsm_raft_known *k, int64_t now)
 /* What this member has not applied, though somebody has it. The caller holds the mutex. */
 static void measure_lag(struct tsm_raft_node *n, int64_t now, struct tsm_raft_report *r)
 {
-    uint64_t target = larger(n->committed, n->offer.checkpoint.index);
+    uint64_t target = tsm_max_u64(n->committed, n->offer.checkpoint.index);
     r->behind_bytes = n->log ? tsm_raft_log_bytes(n->log, n->applied) : 0;
     for (size_t i = 0; i < n->nknown; i++) {
         const struct tsm_raft_report *other = &n->known[i].member.report;
@@ -141,7 +132,7 @@ static void report_readiness(struct tsm_raft_node *n, struct tsm_raft_report *r)
                   n->machine.serves_from(n->machine.ctx, n->leads) > n->applied);
     r->needs_bytes = n->offer.no_room ? n->room.needs : 0;
     r->fetch_bytes = atomic_load(&n->fetch_bytes[kind]);
-    r->fetched_bytes = smaller(atomic_load(&n->fetched_bytes[kind]), r->fetch_bytes);
+    r->fetched_bytes = tsm_min_u64(atomic_load(&n->fetched_bytes[kind]), r->fetch_bytes);
 }
 
 /* How this member is. The caller holds the mutex. */
@@ -325,8 +316,8 @@ static uint64_t own_cut_off_ms(struct tsm_raft_node *n, const struct tsm_raft_ac
         return ms_since(n->status.led_at, now);
     if (n->leads || !leader || !leader->heard_at)
         return 0;
-    return larger(ms_since(leader->heard_at, now),
-                  smaller(ack->silent_ms, ms_since(n->opened_at, now)));
+    return tsm_max_u64(ms_since(leader->heard_at, now),
+                       tsm_min_u64(ack->silent_ms, ms_since(n->opened_at, now)));
 }
 
 static void describe(struct tsm_raft_node *n, const struct tsm_raft_known *k, uint64_t self,
@@ -338,20 +329,20 @@ static void describe(struct tsm_raft_node *n, const struct tsm_raft_known *k, ui
     m->leads = m->id == n->status.leader;
     m->heard_ms = k->heard_at ? (now - k->heard_at) / TSM_MSEC : -1;
     m->skew_ms = k->heard_at ? (k->clock - (tsm_now() - now)) / TSM_MSEC : 0;
-    m->cut_off_ms = larger(m->ack.silent_ms, ms_since(k->led_at, k->heard_at));
+    m->cut_off_ms = tsm_max_u64(m->ack.silent_ms, ms_since(k->led_at, k->heard_at));
     if (m->self) {
         m->report = make_report(n, now);
         m->heard_ms = 0;
         m->cut_off_ms = own_cut_off_ms(n, &m->ack, now);
     }
-    m->has = larger(m->has, m->report.last);
+    m->has = tsm_max_u64(m->has, m->report.last);
     m->reached = m->report.applied;
     m->lag_bytes = m->report.behind_bytes;
     m->lag_ms = m->report.behind_ms;
     if (!m->self && m->ack.behind_ms) {
-        m->reached = m->ack.index ? smaller(m->reached, m->ack.index) : m->reached;
-        m->lag_bytes = larger(m->lag_bytes, tsm_raft_log_bytes(n->log, m->reached));
-        m->lag_ms = larger(m->lag_ms, m->ack.behind_ms);
+        m->reached = m->ack.index ? tsm_min_u64(m->reached, m->ack.index) : m->reached;
+        m->lag_bytes = tsm_max_u64(m->lag_bytes, tsm_raft_log_bytes(n->log, m->reached));
+        m->lag_ms = tsm_max_u64(m->lag_ms, m->ack.behind_ms);
     }
 }
 

@@ -21,6 +21,7 @@
 #include "base/bytes.h"
 #include "base/job.h"
 #include "base/map.h"
+#include "base/pack.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "raft/link.h"
@@ -433,8 +434,7 @@ static bool send_question(SSL *ssl, struct tsm_str question)
 {
     struct tsm_buf b = {0};
     tsm_buf_add(&b, QUESTION, sizeof QUESTION - 1);
-    tsm_put_be32(tsm_buf_room(&b, 4), (uint32_t)question.n);
-    b.len += 4;
+    tsm_pack_be32(&b, (uint32_t)question.n);
     tsm_buf_str(&b, question);
     bool sent = tsm_link_write(ssl, b.data, b.len);
     tsm_buf_release(&b);

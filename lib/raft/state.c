@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/pack.h"
 #include "base/time.h"
 #include "base/banned.h"
 
@@ -69,17 +70,13 @@ int tsm_raft_read_at(const struct tsm_fs *fs, int fd, uint8_t *p, size_t n, uint
 static void add_fields(struct tsm_buf *b, const char *magic, const uint64_t *fields, size_t n)
 {
     tsm_buf_add(b, magic, MAGIC);
-    for (size_t i = 0; i < n; i++) {
-        tsm_put_be64(tsm_buf_room(b, 8), fields[i]);
-        b->len += 8;
-    }
+    for (size_t i = 0; i < n; i++)
+        tsm_pack_be64(b, fields[i]);
 }
 
 static void seal(struct tsm_buf *b)
 {
-    uint64_t sum = XXH3_64bits(b->data, b->len);
-    tsm_put_be64(tsm_buf_room(b, SEAL), sum);
-    b->len += SEAL;
+    tsm_pack_be64(b, XXH3_64bits(b->data, b->len));
 }
 
 /* Reads a file of this kind and its first n fields. What follows them is in bytes, up to the

@@ -62,11 +62,6 @@ static uint64_t read_number(struct tsm_str folder, const char *name, int index)
     return limited ? v : NO_LIMIT;
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t read_cpus(struct tsm_str folder, bool v2)
 {
     uint64_t quota = read_number(folder, v2 ? "cpu.max" : "cpu.cfs_quota_us", 0);
@@ -81,7 +76,7 @@ static uint64_t read_memory(struct tsm_str folder, bool v2)
 {
     if (!v2)
         return read_number(folder, "memory.limit_in_bytes", 0);
-    return least(read_number(folder, "memory.max", 0), read_number(folder, "memory.high", 0));
+    return tsm_min_u64(read_number(folder, "memory.max", 0), read_number(folder, "memory.high", 0));
 }
 
 /* mountinfo writes a blank or a backslash as \040 and \134. */
@@ -159,7 +154,7 @@ static uint64_t limit_in_mount(const char *root, struct tsm_str line, struct tsm
     while (group.n) {
         tsm_buf_puts(&folder, "/");
         tsm_buf_str(&folder, take(&group, '/'));
-        limit = least(limit, r->read(tsm_buf_view(&folder), v2));
+        limit = tsm_min_u64(limit, r->read(tsm_buf_view(&folder), v2));
     }
     tsm_buf_release(&folder);
     return limit;
@@ -172,7 +167,7 @@ static uint64_t limit_of(const char *root, const struct resource *r)
     struct tsm_str mounts = read_text(tsm_str_of(root), "proc/self/mountinfo", &mounts_text);
     uint64_t limit = NO_LIMIT;
     while (mounts.n)
-        limit = least(limit, limit_in_mount(root, take(&mounts, '\n'), groups, r));
+        limit = tsm_min_u64(limit, limit_in_mount(root, take(&mounts, '\n'), groups, r));
     tsm_buf_release(&groups_text);
     tsm_buf_release(&mounts_text);
     return limit;
@@ -194,13 +189,13 @@ unsigned tsm_cpu_count(void)
     long n = sched_getaffinity(0, sizeof allowed, allowed) == 0
                  ? CPU_COUNT_S(sizeof allowed, allowed)
                  : sysconf(_SC_NPROCESSORS_ONLN);
-    return n > 1 ? (unsigned)least((uint64_t)n, tsm_cgroup_cpus("")) : 1;
+    return n > 1 ? (unsigned)tsm_min_u64((uint64_t)n, tsm_cgroup_cpus("")) : 1;
 }
 
 uint64_t tsm_usable_memory(void)
 {
     uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-    return least(memory, tsm_cgroup_memory(""));
+    return tsm_min_u64(memory, tsm_cgroup_memory(""));
 }
 
 bool tsm_memory_fit(uint64_t *bytes, unsigned parts, unsigned least_mb)

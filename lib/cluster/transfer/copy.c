@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/num.h"
+#include "base/pack.h"
 #include "base/time.h"
 #include "store/disk/data_dir.h"
 #include "store/inventory/inventory.h"
@@ -163,8 +164,7 @@ static int take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_
     tsm_manifest_to_copy(&copy->list, &s);
     s.index = atomic_load(index); /* the files may have something of entries that came meanwhile */
     s.index = s.index > least ? s.index : least;
-    tsm_put_be64(tsm_buf_room(out, 8), copy->number);
-    out->len += 8;
+    tsm_pack_be64(out, copy->number);
     tsm_snapshot_encode(&s, out);
     tsm_snapshot_release(&s);
     pthread_mutex_lock(&c->mutex);
@@ -331,8 +331,7 @@ static int read_piece(const struct tsm_copies *c, const struct tsm_backup_file *
     if (rc != TSM_OK)
         return rc;
     if (piece->digest) {
-        tsm_put_be64(tsm_buf_room(out, 8), tsm_map_digest(&map));
-        out->len += 8;
+        tsm_pack_be64(out, tsm_map_digest(&map));
     } else if (piece->offset < map.size) {
         uint64_t left = map.size - piece->offset;
         tsm_buf_add(out, map.data + piece->offset, left < MOST ? (size_t)left : MOST);

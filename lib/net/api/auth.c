@@ -22,14 +22,6 @@
 
 /* ---- users ----------------------------------------------------------------------------------- */
 
-static const struct tsm_user *find_user(const struct tsm_meta *m, struct tsm_str name)
-{
-    for (size_t i = 0; i < m->nusers; i++)
-        if (tsm_str_eq(m->users[i].name, name))
-            return &m->users[i];
-    return NULL;
-}
-
 /* Some user, always the same one for the same name. */
 static const struct tsm_user *any_user(const struct tsm_meta *m, struct tsm_str name)
 {
@@ -158,7 +150,7 @@ static const char *check_claims(struct tsm_request *r, const json_t *claims)
     if (json_string_length(name) == 0)
         return "token must contain a username";
     r->user = tsm_arena_str(&r->arena, tsm_str(json_string_value(name), json_string_length(name)));
-    if (find_user(tsm_call(r)->meta, r->user))
+    if (tsm_meta_user(tsm_call(r)->meta, r->user))
         return NULL;
     r->user = tsm_str("", 0);
     return "user not found";
@@ -259,7 +251,7 @@ static bool check_password(struct tsm_request *r, const struct credentials *c, b
     struct tsm_api_call *call = tsm_call(r);
     const struct tsm_meta *meta = call->meta;
     struct tsm_password_cache *known = call->api->passwords;
-    const struct tsm_user *u = find_user(meta, c->user);
+    const struct tsm_user *u = tsm_meta_user(meta, c->user);
     /* For an unknown name the password of some user is checked: an answer that comes sooner
      * would tell that there is no such user. */
     const struct tsm_user *hashed = u ? u : any_user(meta, c->user);

@@ -121,16 +121,6 @@ static int64_t epoch_unit(struct tsm_str epoch)
     return tsm_str_eq(epoch, TSM_STR("ms")) ? TSM_MSEC : 1;
 }
 
-static struct tsm_str trim(struct tsm_str s)
-{
-    static const char space[] = " \t\n\v\f\r";
-    while (s.n && memchr(space, s.p[s.n - 1], sizeof space - 1))
-        s.n--;
-    for (; s.n && memchr(space, s.p[0], sizeof space - 1); s.n--)
-        s.p++;
-    return s;
-}
-
 static struct tsm_sink *make_sink(struct tsm_query_request *q)
 {
     struct tsm_request *r = q->r;
@@ -138,7 +128,7 @@ static struct tsm_sink *make_sink(struct tsm_query_request *q)
     const struct tsm_api_options *opt = call->opt;
     struct tsm_result_options ro = {
         .format = call->format,
-        .epoch_unit = epoch_unit(trim(tsm_request_value(r, TSM_STR("epoch")))),
+        .epoch_unit = epoch_unit(tsm_str_trim(tsm_request_value(r, TSM_STR("epoch")))),
         .pretty = call->pretty,
         .header = true,
         .time_strings = q->rfc3339,
@@ -454,7 +444,7 @@ static void run(struct tsm_query_request *q)
 /* The text of the query: q in URL or form, or a file of that name in a multipart body. */
 static struct tsm_str query_text(const struct tsm_request *r)
 {
-    struct tsm_str text = trim(tsm_request_value(r, TSM_STR("q")));
+    struct tsm_str text = tsm_str_trim(tsm_request_value(r, TSM_STR("q")));
     for (size_t i = 0; i < r->form.n && !text.n; i++)
         if (r->form.items[i].file && tsm_str_eq(r->form.items[i].name, TSM_STR("q")))
             return r->form.items[i].value;
@@ -502,7 +492,7 @@ static bool is_allowed(struct tsm_query_request *q)
 /* False: an answer has been set. InfluxDB 1.8 ignores the parameter, so it refuses no value. */
 static bool read_time_format(struct tsm_query_request *q)
 {
-    struct tsm_str format = trim(tsm_request_value(q->r, TSM_STR("time_format")));
+    struct tsm_str format = tsm_str_trim(tsm_request_value(q->r, TSM_STR("time_format")));
     q->rfc3339 = tsm_str_eq(format, TSM_STR("rfc3339"));
     if (q->rfc3339 || !format.n || tsm_str_eq(format, TSM_STR("epoch")) ||
         tsm_call(q->r)->opt->dialect == TSM_DIALECT_1_8)

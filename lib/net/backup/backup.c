@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/job.h"
+#include "base/pack.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "net/backup/restore.h"
@@ -137,8 +138,7 @@ static int read_request(int fd, struct request *r, struct tsm_err *err)
 
 static void put_sized(struct tsm_buf *out, const void *p, size_t n)
 {
-    tsm_put_be64(tsm_buf_room(out, 8), n);
-    out->len += 8;
+    tsm_pack_be64(out, n);
     tsm_buf_add(out, p, n);
 }
 
@@ -161,8 +161,7 @@ static int send_meta(struct tsm_backup *b, int fd, struct tsm_err *err)
     struct tsm_meta told = tsm_meta_for_others(m);
     tsm_meta_encode(&told, &text);
     tsm_meta_unref(m);
-    tsm_put_be64(tsm_buf_room(&out, 8), TSM_BACKUP_MAGIC);
-    out.len += 8;
+    tsm_pack_be64(&out, TSM_BACKUP_MAGIC);
     put_sized(&out, text.data, text.len);
     put_sized(&out, "null\n", 5);
     rc = send_all(fd, out.data, out.len, err);

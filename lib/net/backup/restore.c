@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/num.h"
+#include "base/pack.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "influxql/ast.h"
@@ -90,9 +91,8 @@ static uint64_t add_shards(const struct target *t, struct tsm_buf *out)
         const struct tsm_rp *rp = &t->from->rps[i];
         for (size_t k = 0; k < rp->ngroups && (!t->rp.n || tsm_str_eq(t->rp, rp->name)); k++)
             for (size_t j = 0; j < rp->groups[k].nshards; j++, n++) {
-                tsm_put_be64(tsm_buf_room(out, 16), rp->groups[k].shards[j]);
-                tsm_put_be64(out->data + out->len + 8, rp->groups[k].shards[j]);
-                out->len += 16;
+                tsm_pack_be64(out, rp->groups[k].shards[j]);
+                tsm_pack_be64(out, rp->groups[k].shards[j]);
             }
     }
     return n;
@@ -161,9 +161,8 @@ int tsm_restore_meta(const struct tsm_backup_options *opt, const struct tsm_rest
         rc = make_all(opt, targets, n, err);
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
         npairs += add_shards(&targets[i], &pairs);
-    tsm_put_be64(tsm_buf_room(out, 16), TSM_BACKUP_MAGIC);
-    tsm_put_be64(out->data + out->len + 8, npairs);
-    out->len += 16;
+    tsm_pack_be64(out, TSM_BACKUP_MAGIC);
+    tsm_pack_be64(out, npairs);
     tsm_buf_add(out, pairs.data, pairs.len);
     tsm_buf_release(&pairs);
     tsm_free(targets);

@@ -187,12 +187,6 @@ static int on_keys(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
     return TSM_OK;
 }
 
-static int on_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s;
-    return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
-}
-
 /* Fills k->fields or k->tags. condition: on the series, or NULL. */
 static int look_up(struct planner *k, struct tsm_name_set *found, struct tsm_expr *condition,
                    struct tsm_err *err)
@@ -370,7 +364,7 @@ int tsm_delete_plan_make(struct tsm_delete_plan *p, const struct tsm_statement *
                          const struct tsm_delete_schema *schema, struct tsm_err *err)
 {
     struct planner k = {
-        .sink = {NULL, on_measurement, on_keys, NULL, on_end, NULL},
+        .sink = {NULL, on_measurement, on_keys, NULL, tsm_sink_fail_on_error, NULL},
         .plan = p,
         .what = &st->u.show,
         .schema = schema,

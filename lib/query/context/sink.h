@@ -109,4 +109,11 @@ static inline int tsm_sink_message(struct tsm_sink *s, const char *level, const 
     return s->message ? s->message(s, level, text, err) : TSM_OK;
 }
 
+/* A statement_end callback that returns the statement's error, if it has one, as TSM_EQUERY. */
+static inline int tsm_sink_fail_on_error(struct tsm_sink *s, const char *error, struct tsm_err *err)
+{
+    (void)s;
+    return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
+}
+
 #endif

@@ -56,12 +56,6 @@ void tsm_show_merge_question(const struct tsm_show_merge *m, struct tsm_buf *out
 
 /* ---- collecting ------------------------------------------------------------------------------ */
 
-static int on_statement_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s;
-    return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
-}
-
 static void note_tag(struct tsm_show_merge *m, struct tsm_str key)
 {
     if (tsm_name_set_find(&m->tags, key, 0) == SIZE_MAX)
@@ -149,7 +143,7 @@ struct tsm_show_merge *tsm_show_merge_new(const struct tsm_statement *st)
 {
     struct tsm_show_merge *m = tsm_calloc(1, sizeof *m);
     m->st = st;
-    m->sink = (struct tsm_sink){NULL, on_series, on_rows, NULL, on_statement_end, NULL};
+    m->sink = (struct tsm_sink){NULL, on_series, on_rows, NULL, tsm_sink_fail_on_error, NULL};
     return m;
 }
 
