@@ -9,7 +9,6 @@
  * Its policies keep everything: with the old durations points of long ago would be refused.
  */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "backup/borders.h"
 #include "backup/cluster.h"

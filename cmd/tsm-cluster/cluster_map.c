@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/alloc.h"
 #include "base/group_id.h"
 #include "base/num.h"
 #include "base/time.h"

@@ -7,7 +7,6 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "cli/server.h"
-#include "meta/placements.h"
 #include "net/client/target.h"
 #include "result/cell_text.h"
 #include "tsm-cluster/cluster.h"

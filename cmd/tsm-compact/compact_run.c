@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
-#include "base/time.h"
 #include "cli/compact.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"

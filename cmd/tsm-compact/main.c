@@ -2,7 +2,6 @@
  * expired. */
 #include <malloc.h>
 #include <signal.h>
-#include <stdio.h>
 
 #include "base/time.h"
 #include "cli/foreign.h"

@@ -1,9 +1,7 @@
 /* tsm-inspect/inspect.c: what the commands of tsm-inspect share. */
 #include "tsm-inspect/inspect.h"
 
-#include <inttypes.h>
 #include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>

@@ -17,7 +17,6 @@
 #include "net/page/page.h"
 #include "proxy/map_route.h"
 #include "proxy/mirror/mirrors.h"
-#include "sys/changed.h"
 #include "sys/machine.h"
 #include "sys/owner.h"
 #include "base/banned.h"

@@ -34,7 +34,6 @@
 #include "start.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/influx_index.h"
-#include "sys/changed.h"
 #include "sys/owner.h"
 #include "sys/socket_note.h"
 #include "base/banned.h"

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/alloc.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "cli/compact.h"

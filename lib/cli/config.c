@@ -15,7 +15,6 @@
 #include <string.h>
 #include <yaml.h>
 
-#include "base/alloc.h"
 #include "base/num.h"
 #include "cli/option_hint.h"
 #include "cli/option_value.h"

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/url.h"
-#include "cli/running.h"
 #include "sys/curl_library.h"
 #include "base/banned.h"
 

@@ -14,8 +14,6 @@
 
 #include "base/alloc.h"
 #include "base/buf.h"
-#include "base/num.h"
-#include "base/time.h"
 #include "base/url.h"
 #include "base/utf8.h"
 #include "sys/bus_error.h"

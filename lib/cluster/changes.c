@@ -4,7 +4,6 @@
 #include "cluster/group.h"
 #include "cluster/replay.h"
 #include "influxql/parser.h"
-#include "meta/placements.h"
 #include "base/time.h"
 #include "store/disk/folder_names.h"
 #include "base/banned.h"

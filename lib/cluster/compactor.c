@@ -2,7 +2,6 @@
  * second. */
 #include "cluster/compactor.h"
 
-#include <stdio.h>
 #include <sys/resource.h>
 
 #include "base/alloc.h"

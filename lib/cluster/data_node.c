@@ -6,11 +6,7 @@
  */
 #include "cluster/data_node.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
 #include "base/alloc.h"
-#include "base/time.h"
 #include "cluster/compactor.h"
 #include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"

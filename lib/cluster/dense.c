@@ -3,7 +3,6 @@
 
 #include "base/time.h"
 #include "cluster/group.h"
-#include "cluster/sharding/sharding.h"
 #include "cluster/stores.h"
 #include "base/banned.h"
 

@@ -4,7 +4,6 @@
 
 #include "base/num.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/group.h"
 #include "net/api/edit.h"
 #include "query/change/seal.h"
 #include "base/banned.h"

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/dense.h"

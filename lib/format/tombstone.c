@@ -8,7 +8,6 @@
 #include "format/tombstone.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 #include <zlib.h>
 

@@ -13,7 +13,6 @@
 
 #include <pcre2.h>
 #include <stdint.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/account.h"

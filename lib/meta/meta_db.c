@@ -15,7 +15,6 @@
 #include "base/alloc.h"
 #include "base/protobuf.h"
 #include "base/time.h"
-#include "meta/meta_new.h"
 #include "meta/meta_rules.h"
 #include "meta/placements_encoded.h"
 #include "base/banned.h"

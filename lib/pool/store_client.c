@@ -9,7 +9,6 @@
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/map.h"
-#include "base/num.h"
 #include "base/time.h"
 #include "pool/pool.h"
 #include "pool/store_token.h"

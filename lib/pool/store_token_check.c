@@ -3,7 +3,6 @@
 #include "pool/store_token.h"
 
 #include <jwt.h>
-#include <stdlib.h>
 
 #include "base/alloc.h"
 #include "base/time.h"

@@ -1,13 +1,10 @@
 /* proxy/catalog.c: asks for it, and keeps the answer. */
 #include "proxy/catalog.h"
 
-#include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "base/account.h"
 #include "base/alloc.h"
-#include "base/job.h"
 #include "base/time.h"
 #include "meta/meta_growth.h"
 #include "base/banned.h"

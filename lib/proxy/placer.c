@@ -3,7 +3,6 @@
 
 #include <pthread.h>
 
-#include "base/account.h"
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/time.h"

@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 
-#include "base/time.h"
 #include "meta/succession.h"
 #include "proxy/router.h"
 #include "proxy/spooled_types.h"

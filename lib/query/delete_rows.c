@@ -6,7 +6,6 @@
 #include "base/time.h"
 #include "format/reason.h"
 #include "meta/used_fields.h"
-#include "query/change/delete_check.h"
 #include "query/change/delete_plan.h"
 #include "query/change/row_list.h"
 #include "query/exec/exec.h"

@@ -1,7 +1,6 @@
 /* raft/identity.c: TLS 1.3 with keys that members share, or with certificates. */
 #include "raft/identity.h"
 
-#include <inttypes.h>
 #include <openssl/err.h>
 #include <openssl/sha.h>
 #include <pthread.h>

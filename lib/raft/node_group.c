@@ -7,7 +7,6 @@
  */
 #include <stdio.h>
 
-#include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
 #include "base/wait.h"

@@ -8,7 +8,6 @@
 #include "raft/replica.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <limits.h>
 
 #include "base/alloc.h"

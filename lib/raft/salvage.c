@@ -1,7 +1,6 @@
 /* raft/salvage.c: reading a log that may be damaged. */
 #include "raft/salvage.h"
 
-#include "base/alloc.h"
 #include "base/banned.h"
 
 static int open_old(const struct tsm_raft_log_options *opt, struct tsm_raft_salvage *s,

@@ -4,7 +4,6 @@
  * numbers, and statements without a series leave no trace, nor do errors.
  */
 #include "base/alloc.h"
-#include "base/utf8.h"
 #include "result/impl.h"
 
 #include "base/banned.h"

@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 
-#include "base/alloc.h"
 #include "base/banned.h"
 
 /* "DB/RP/SHARD/NAME" */

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/alloc.h"
 #include "base/metric.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/inventory/files.h"

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/time.h"
 #include "meta/meta_credentials.h"
 #include "net/api/freshness.h"
 #include "base/banned.h"

@@ -11,8 +11,6 @@
 
 #include "base/alloc.h"
 #include "base/group_id.h"
-#include "base/job.h"
-#include "base/num.h"
 #include "base/time.h"
 #include "meta/succession.h"
 #include "net/client/target.h"

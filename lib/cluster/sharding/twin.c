@@ -8,7 +8,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/alloc.h"
 #include "base/time.h"
 #include "net/client/target.h"
 #include "base/banned.h"

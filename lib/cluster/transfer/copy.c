@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <pthread.h>
-#include <stdio.h>
 
 #include "backup/pin.h"
 #include "base/alloc.h"

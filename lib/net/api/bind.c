@@ -1,11 +1,9 @@
 /* net/api/bind.c: JSON to bindings. */
 #include "net/api/bind.h"
 
-#include <inttypes.h>
 #include <jansson.h>
 
 #include "base/account.h"
-#include "base/buf.h"
 #include "base/num.h"
 #include "base/sort.h"
 #include "base/time.h"

@@ -3,9 +3,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/alloc.h"
 #include "base/metric.h"
-#include "base/time.h"
 #include "net/api/call.h"
 #include "net/api/routes.h"
 

@@ -10,7 +10,6 @@
 #include <jansson.h>
 #include <strings.h>
 
-#include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
 #include "influxql/parser.h"

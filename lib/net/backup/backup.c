@@ -13,7 +13,6 @@
 #include "backup/pin.h"
 #include "backup/cluster.h"
 #include "base/alloc.h"
-#include "base/bytes.h"
 #include "base/job.h"
 #include "base/pack.h"
 #include "base/time.h"

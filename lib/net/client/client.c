@@ -1,7 +1,6 @@
 /* net/client/client.c: one request after the other over one kept connection. */
 #include "net/client/client.h"
 
-#include <errno.h>
 #include <jansson.h>
 #include <msgpack.h>
 #include <stdlib.h>

@@ -2,8 +2,6 @@
  * lock. */
 #include "net/client/subscriber_figures.h"
 
-#include <inttypes.h>
-
 #include "base/metric.h"
 #include "query/context/process_stats.h"
 #include "base/banned.h"

@@ -1,7 +1,6 @@
 /* net/objects/objects.c: a store: an HTTP server that keeps objects for pools. */
 #include "net/objects/objects.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,8 +1,6 @@
 /* query/context/context.c: finds and opens what a query reads. */
 #include "query/context/context.h"
 
-#include <stdlib.h>
-
 #include "base/alloc.h"
 #include "query/context/access.h"
 #include "store/read/ahead.h"

@@ -3,8 +3,6 @@
  */
 #include "query/show/system_select.h"
 
-#include "base/alloc.h"
-#include "base/map.h"
 #include "base/sort.h"
 #include "query/exec/series/series_rows.h"
 
