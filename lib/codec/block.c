@@ -255,7 +255,7 @@ int tsm_block_info(const uint8_t *p, size_t len, struct tsm_block_info *info, st
     *info = (struct tsm_block_info){
         .type = b.type,
         .n = b.n,
-        .time_encoding = !b.dense       ? tsm_time_encoding_name(b.times[0])
+        .time_encoding = !b.dense       ? tsm_integer_encoding_name(b.times[0])
                          : b.time_bytes ? "numbers"
                                         : "regular",
         .value_encoding = b.dense ? tsm_dense_encoding_name(&b)

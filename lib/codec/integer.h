@@ -27,6 +27,7 @@ int tsm_integer_decode(const uint8_t *p, size_t len, int64_t *v, size_t n, struc
 int tsm_integer_decode_first(const uint8_t *p, size_t len, int64_t *v, size_t first, size_t n,
                              struct tsm_err *err);
 
+/* Also names the encodings of timestamps, which have the same numbers. */
 const char *tsm_integer_encoding_name(uint8_t first_byte);
 
 #endif

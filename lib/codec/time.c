@@ -231,17 +231,3 @@ bool tsm_time_step(const uint8_t *p, size_t len, int64_t *first, uint64_t *step)
     *step = r.step;
     return true;
 }
-
-const char *tsm_time_encoding_name(uint8_t first_byte)
-{
-    switch (first_byte >> 4) {
-    case RAW:
-        return "raw";
-    case SIMPLE8B:
-        return "simple8b";
-    case RLE:
-        return "rle";
-    default:
-        return "unknown";
-    }
-}

@@ -34,6 +34,4 @@ size_t tsm_time_count_until(const uint8_t *p, size_t len, int64_t until, size_t 
  * tsm_time_count(). */
 bool tsm_time_step(const uint8_t *p, size_t len, int64_t *first, uint64_t *step);
 
-const char *tsm_time_encoding_name(uint8_t first_byte);
-
 #endif

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/num.h"
 #include "base/banned.h"
 
 enum {
@@ -427,12 +428,7 @@ bool tsm_influx_wal_name(struct tsm_str name, uint32_t *id)
     if (name.n < 10 || name.n > 15 || name.p[0] != '_' ||
         memcmp(name.p + name.n - 4, ".wal", 4) != 0)
         return false;
-    for (size_t i = 1; i < name.n - 4; i++) {
-        if (name.p[i] < '0' || name.p[i] > '9')
-            return false;
-        v = v * 10 + (uint64_t)(name.p[i] - '0');
-    }
-    if (v > UINT32_MAX)
+    if (!tsm_parse_uint(tsm_str(name.p + 1, name.n - 5), &v) || v > UINT32_MAX)
         return false;
     if (id)
         *id = (uint32_t)v;

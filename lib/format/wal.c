@@ -15,6 +15,7 @@
 #include <xxhash.h>
 
 #include "base/bytes.h"
+#include "base/num.h"
 #include "base/banned.h"
 
 #define MAGIC "TSMR"
@@ -261,12 +262,8 @@ bool tsm_wal_name_parse(struct tsm_str name, uint32_t *number)
         memcmp(name.p + name.n - SUFFIX, ".log", SUFFIX) != 0)
         return false;
     uint64_t v = 0;
-    for (size_t i = 0; i < name.n - SUFFIX; i++) {
-        if (name.p[i] < '0' || name.p[i] > '9')
-            return false;
-        v = v * 10 + (uint64_t)(name.p[i] - '0');
-    }
-    if (v > UINT32_MAX || (name.n - SUFFIX > DIGITS_MIN && name.p[0] == '0'))
+    if (!tsm_parse_uint(tsm_str(name.p, name.n - SUFFIX), &v) || v > UINT32_MAX ||
+        (name.n - SUFFIX > DIGITS_MIN && name.p[0] == '0'))
         return false;
     if (number)
         *number = (uint32_t)v;

@@ -116,7 +116,7 @@ int tsm_guard_find_dense(const struct tsm_fs *fs, const char *dir, struct tsm_bu
                          struct tsm_err *err)
 {
     enum { LEVELS = 3 }; /* database, policy, shard */
-    char *data = tsm_asprintf("%s/%s", dir, "data");
+    char *data = tsm_asprintf("%s/data", dir);
     int rc = tsm_fs_exists(fs, data) ? search(fs, data, LEVELS, found, err) : TSM_OK;
     tsm_free(data);
     return rc;
@@ -156,7 +156,7 @@ int tsm_guard_set(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
 {
     if (!fs->symlink || tsm_guard_is_set(fs, dir))
         return TSM_OK;
-    char *data = tsm_asprintf("%s/%s", dir, "data"), *path = link_path(dir);
+    char *data = tsm_asprintf("%s/data", dir), *path = link_path(dir);
     int rc = tsm_fs_make_dirs(fs, data, err);
     int e = rc == TSM_OK ? fs->symlink(fs->ctx, TSM_GUARD_NAME, path) : 0;
     if (e < 0 && !tsm_guard_is_set(fs, dir))

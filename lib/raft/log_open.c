@@ -34,15 +34,14 @@ int tsm_raft_log_create(const struct tsm_fs *fs, const char *dir,
                         const struct tsm_raft_member *member,
                         const struct tsm_raft_checkpoint *first, struct tsm_err *err)
 {
-    char *temporary = tsm_asprintf("%s.tmp", dir);
-    const char *path = temporary;
+    char *path = tsm_asprintf("%s.tmp", dir);
     int rc = write_first_files(fs, path, member, first, err);
     if (rc == TSM_OK) {
         int e = fs->rename(fs->ctx, path, dir);
         rc = e ? tsm_err_sys(err, -e, "rename %s to %s", path, dir)
                : tsm_fs_sync_parent(fs, dir, err);
     }
-    tsm_free(temporary);
+    tsm_free(path);
     return rc;
 }
 

@@ -341,12 +341,11 @@ static int write_whole(const struct tsm_fs *fs, const char *path, struct tsm_str
 {
     char *tmp = tsm_asprintf("%s.tmp", path);
     struct tsm_file f;
-    const char *name = tmp;
     if (secret) /* a file that is there would keep its mode; the open fails if it stays */
-        (void)fs->unlink(fs->ctx, name);
-    int r = secret ? begin(fs, name, tsm_fs_open_secret(fs, name, O_WRONLY | O_CREAT | O_EXCL), &f,
-                           err)
-                   : tsm_file_create(fs, name, &f, err);
+        (void)fs->unlink(fs->ctx, tmp);
+    int r = secret
+                ? begin(fs, tmp, tsm_fs_open_secret(fs, tmp, O_WRONLY | O_CREAT | O_EXCL), &f, err)
+                : tsm_file_create(fs, tmp, &f, err);
     tsm_free(tmp);
     if (r == TSM_OK)
         r = tsm_file_write(&f, bytes.p, bytes.n, err);

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/pack.h"
 #include "format/batch.h"
 #include "base/banned.h"
 
@@ -212,46 +213,29 @@ static int corrupt(struct tsm_err *err, const char *cause)
     return tsm_err_set(err, TSM_ECORRUPT, "entry of the log: %s", cause);
 }
 
-static bool get_varint(const uint8_t **p, const uint8_t *end, uint64_t *v)
-{
-    size_t n = tsm_get_uvarint(*p, (size_t)(end - *p), v);
-    *p += n;
-    return n > 0;
-}
-
-static bool get_text(const uint8_t **p, const uint8_t *end, struct tsm_str *s)
-{
-    uint64_t n;
-    if (!get_varint(p, end, &n) || n > (size_t)(end - *p))
-        return false;
-    *s = tsm_str((const char *)*p, n);
-    *p += n;
-    return true;
-}
-
-static bool get_id(const uint8_t **p, const uint8_t *end, struct tsm_write_id *o)
+static bool get_id(struct tsm_unpacker *in, struct tsm_write_id *o)
 {
     uint64_t behind;
-    if (!get_varint(p, end, &o->number))
+    if (!tsm_unpack_number(in, UINT64_MAX, &o->number))
         return false;
     if (o->number == 0)
         return true;
-    if (!get_varint(p, end, &behind) || behind > o->number || end - *p < 8)
+    if (!tsm_unpack_number(in, o->number, &behind) || in->end - in->p < 8)
         return false;
     o->first = o->number - behind;
-    o->sender = tsm_get_be64(*p);
-    *p += 8;
+    o->sender = tsm_get_be64(in->p);
+    in->p += 8;
     return o->sender != 0;
 }
 
-static bool get_map(const uint8_t **p, const uint8_t *end, struct tsm_map_version *map)
+static bool get_map(struct tsm_unpacker *in, struct tsm_map_version *map)
 {
     uint64_t next;
-    if (!get_varint(p, end, &next))
+    if (!tsm_unpack_number(in, UINT64_MAX, &next))
         return false;
     map->known = next > 0;
     map->version = next ? next - 1 : 0;
-    return next == 0 || get_varint(p, end, &map->epoch);
+    return next == 0 || tsm_unpack_number(in, UINT64_MAX, &map->epoch);
 }
 
 static int decode_batch(const uint8_t *p, const uint8_t *end, uint8_t version,
@@ -262,27 +246,27 @@ static int decode_batch(const uint8_t *p, const uint8_t *end, uint8_t version,
     if (!timeless && end - p < TIME)
         return corrupt(err, "no time");
     entry->now = timeless ? 0 : (int64_t)tsm_get_be64(p);
-    p += timeless ? 0 : TIME;
-    if (version == STAMPED && !get_id(&p, end, &entry->id))
+    struct tsm_unpacker in = {timeless ? p : p + TIME, end};
+    if (version == STAMPED && !get_id(&in, &entry->id))
         return corrupt(err, "a bad id");
-    if (version == STAMPED && !get_map(&p, end, &entry->map))
+    if (version == STAMPED && !get_map(&in, &entry->map))
         return corrupt(err, "a bad map");
-    if (version == STAMPED && (!get_varint(&p, end, &unit) || unit > INT64_MAX))
+    if (version == STAMPED && !tsm_unpack_number(&in, INT64_MAX, &unit))
         return corrupt(err, "a bad unit");
     entry->unit = (int64_t)unit;
-    if (entry->limited == TSM_LIMITS_GIVEN &&
-        (!get_varint(&p, end, &future) || !get_varint(&p, end, &past)))
+    if (entry->limited == TSM_LIMITS_GIVEN && (!tsm_unpack_number(&in, UINT64_MAX, &future) ||
+                                               !tsm_unpack_number(&in, UINT64_MAX, &past)))
         return corrupt(err, "bad limits");
     entry->limits = (struct tsm_write_limits){(int64_t)future, (int64_t)past};
-    if (!get_text(&p, end, &entry->db) || !get_text(&p, end, &entry->rp) || entry->db.n == 0)
+    if (!tsm_unpack_text(&in, &entry->db) || !tsm_unpack_text(&in, &entry->rp) || entry->db.n == 0)
         return corrupt(err, "a bad name");
-    if (!get_varint(&p, end, &size))
+    if (!tsm_unpack_number(&in, UINT64_MAX, &size))
         return corrupt(err, "a bad size");
-    size_t packed = (size_t)(end - p);
+    size_t packed = (size_t)(end - in.p);
     if (size > UNPACKED_MAX || packed > UNPACKED_MAX || size > (uint64_t)packed * LZ4_RATIO)
         return corrupt(err, "a size that cannot be");
     entry->size = size;
-    entry->packed = tsm_str((const char *)p, packed);
+    entry->packed = tsm_str((const char *)in.p, packed);
     return TSM_OK;
 }
 
@@ -293,10 +277,10 @@ static int decode_change(const uint8_t *p, const uint8_t *end, uint8_t version,
     if (stamped && end - p < TIME)
         return corrupt(err, "no time");
     int64_t now = stamped ? (int64_t)tsm_get_be64(p) : 0;
-    p += stamped ? TIME : 0;
-    if (stamped && !get_id(&p, end, &entry->id))
+    struct tsm_unpacker in = {stamped ? p + TIME : p, end};
+    if (stamped && !get_id(&in, &entry->id))
         return corrupt(err, "a bad id");
-    int rc = tsm_change_decode(p, (size_t)(end - p), &entry->change, err);
+    int rc = tsm_change_decode(in.p, (size_t)(end - in.p), &entry->change, err);
     entry->now = stamped ? now : entry->change.now;
     if (!entry->change.portion.n) /* else now() is that of the group where it came first */
         entry->change.now = entry->now;
