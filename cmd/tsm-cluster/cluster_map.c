@@ -95,6 +95,7 @@ static int check_placement(const struct tsm_meta *m, struct tsm_map_edit *e, str
 {
     const struct tsm_str name = e->measurements.items[0];
     const struct tsm_placement *old = tsm_placement_find(tsm_meta_database(m, e->database), name);
+    e->state = !old && name.n; /* A first writer may place the measurement meanwhile. */
     if (!old || !name.n)
         return TSM_OK;
     e->after = old->move;

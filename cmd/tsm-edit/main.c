@@ -356,7 +356,7 @@ int main(int argc, char **argv)
         common.data = tsm_foreign_follow(&program, common.data);
         tsm_foreign_refuse(&program, common.data);
     }
-    settings.tell = print_notice;
+    settings.notify = print_notice;
     settings.warn = alert;
     settings.progress = show_progress;
     tsm_progress_start(&progress, program.name);

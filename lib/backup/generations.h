@@ -21,7 +21,7 @@ struct tsm_generations {
     void (*unpin)(void *ctx, const char *folder, const char *successor);
     void *ctx;
 
-    const char *work; /* The caller renews this folder. */
+    const char *work; /* The caller updates the backup in this working folder. */
     const char *path; /* The new generation gets this path. */
     const char *base; /* The newest generation has this path; NULL if there is none. */
     struct tsm_generation next;
@@ -30,11 +30,11 @@ struct tsm_generations {
     struct tsm_arena arena;
 };
 
-/* Locks the folder, and seeds g->work from g->base. TSM_EEXISTS: the folder has something else. */
+/* Locks g->dir, and seeds g->work from g->base. Returns TSM_EEXISTS if g->dir has other content. */
 int tsm_generations_begin(struct tsm_generations *g, struct tsm_err *err);
-/* Makes the renewed g->work a generation, and adds it to g->history. */
+/* Makes the updated g->work a generation, and adds it to g->history. */
 int tsm_generations_commit(struct tsm_generations *g, struct tsm_err *err);
-/* TSM_ELOCKED: a program is reading the generation. */
+/* Removes a generation. Returns TSM_ELOCKED if a program is reading it. */
 int tsm_generations_remove(struct tsm_generations *g, const char *name, struct tsm_err *err);
 /* Discards uncommitted work and releases g. It is also needed after an error. */
 void tsm_generations_end(struct tsm_generations *g);

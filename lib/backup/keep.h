@@ -5,10 +5,11 @@
 #include "base/arena.h"
 #include "base/time.h"
 
-/* Each rule keeps the newest generation of so many periods that have one. 0 turns a rule off. */
+/* A rule with the value N keeps the newest generation in each of the last N periods that have one.
+ * The value 0 turns the rule off. */
 struct tsm_keep {
     uint64_t last, daily, weekly, monthly;
-    const struct tsm_zone *zone; /* The periods follow its calendar. */
+    const struct tsm_zone *zone; /* the time zone that defines days, weeks and months */
 };
 
 struct tsm_generation {
@@ -22,11 +23,11 @@ struct tsm_generation {
 struct tsm_history {
     struct tsm_generation *items; /* The latest time comes first. */
     size_t n, cap;
-    struct tsm_generation newest; /* This one has the highest serial number. */
+    struct tsm_generation newest; /* the generation with the highest serial number */
 };
 
 bool tsm_keep_is_set(const struct tsm_keep *keep);
-/* A stamp is a time in UTC without colons, such as 2026-12-31T020000Z. */
+/* These functions format and parse a time in UTC without colons, such as 2026-12-31T020000Z. */
 const char *tsm_keep_format_time(struct tsm_arena *a, int64_t time);
 bool tsm_keep_parse_time(const char *stamp, int64_t *time);
 

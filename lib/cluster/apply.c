@@ -21,7 +21,7 @@
 #include "meta/split_fields.h"
 #include "net/api/edit.h"
 #include "query/change/change_place.h"
-#include "query/change/seal.h"
+#include "query/change/canary.h"
 #include "store/engine/import.h"
 #include "store/memory/memtable.h"
 #include "base/banned.h"
@@ -345,7 +345,7 @@ static int refuse_void(const struct tsm_raft_committed *c, struct tsm_err *err)
                            "another edit of this measurement is running, was interrupted, or has "
                            "just ended: check its result before you repeat this one");
     if (tsm_entry_decode(c->p, c->len, &e, NULL) == TSM_OK && e.kind == TSM_ENTRY_CHANGE &&
-        !e.change.spans.n)
+        !e.change.spans.n && !e.change.map.n)
         return tsm_err_set(err, TSM_EQUERY,
                            "tsm-edit is converting a field of this measurement: repeat the delete "
                            "when that is finished or undone");
@@ -379,7 +379,7 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
     case TSM_ENTRY_LEVEL:
         return apply_level(n, entry.level, err);
     case TSM_ENTRY_WATCH:
-        if (tsm_watches_seal(n->fs, n->dir, entry.body))
+        if (tsm_watches_apply_canary(n->fs, n->dir, entry.body))
             note_dirty(n); /* or a replay could set it again after a delete without the daemon */
         return TSM_OK;
     case TSM_ENTRY_RUNS:
@@ -388,7 +388,7 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
     default:
         if (n->guard && (rc = n->guard(n, &entry.change, err)) != TSM_OK)
             return rc;
-        if ((rc = tsm_seals_break(n->fs, n->dir, &entry.change, NULL, NULL, err)) != TSM_OK)
+        if ((rc = tsm_canaries_remove(n->fs, n->dir, &entry.change, NULL, NULL, err)) != TSM_OK)
             return rc;
         note_dirty(n);
         atomic_fetch_add(&n->counts.changes, 1);

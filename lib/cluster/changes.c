@@ -127,14 +127,62 @@ int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
     return rc;
 }
 
-int tsm_node_propose_edit(struct tsm_data_node *n, const struct tsm_map_edit *e,
-                          struct tsm_err *err)
+static int propose_edit(struct tsm_data_node *n, const struct tsm_map_edit *e, struct tsm_err *err)
 {
     struct tsm_buf bytes = {0};
     tsm_map_edit_encode(e, &bytes);
     struct tsm_change c = {.now = tsm_now(), .map = tsm_buf_view(&bytes)};
     int rc = tsm_node_propose_change(n, &c, err);
     tsm_buf_release(&bytes);
+    return rc;
+}
+
+/* Refuses a Set that would assign any series of a placed measurement to another group. */
+static int check_owners(struct tsm_data_node *n, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    const struct tsm_meta *m = NULL;
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    const struct tsm_database *db = rc == TSM_OK ? tsm_meta_database(m, e->database) : NULL;
+    const struct tsm_placement *p = db ? tsm_placement_find(db, *e->measurements.items) : NULL;
+    for (size_t i = 0; p && i < TSM_SLOTS && rc == TSM_OK; i++)
+        if (p->slots.items[i % p->slots.n] != e->slots.items[i % e->slots.n] ||
+            (p->tag.n && !tsm_str_eq(p->tag, e->tag)))
+            rc = tsm_err_set(err, TSM_EQUERY, "%.*s was placed meanwhile, and may have points",
+                             (int)p->measurement.n, p->measurement.p);
+    tsm_meta_unref(m);
+    return rc;
+}
+
+/* Begins or ends the watch e->node, if there is one. */
+static int watch_placement(struct tsm_data_node *n, const struct tsm_map_edit *e, bool begins,
+                           struct tsm_err *err)
+{
+    size_t len;
+    if (!e->node)
+        return TSM_OK;
+    uint8_t *bytes = tsm_watches_entry(e->node, e->node, (struct tsm_edit_claim){0}, e->database,
+                                       e->measurements.items, begins, &len);
+    return tsm_node_propose(n, bytes, len, err);
+}
+
+/* A Set with `state` is conditional. Any member may place the measurement between the check and the
+ * proposal, so the leader watches for that, and then makes the Set void. */
+int tsm_node_propose_edit(struct tsm_data_node *n, const struct tsm_map_edit *e,
+                          struct tsm_err *err)
+{
+    if (e->kind != TSM_MAP_SET || !e->state || e->measurements.n != 1 || !e->slots.n)
+        return propose_edit(n, e, err);
+    struct tsm_map_edit set = *e;
+    struct tsm_err harmless; /* The watch also expires by itself. */
+    int rc = TSM_EMOVED;
+    for (int tries = 0; rc == TSM_EMOVED && tries < 3; tries++) {
+        set.node = atomic_load(&n->level) >= TSM_LEVEL_SPANS ? tsm_write_id_sender() : 0;
+        if ((rc = watch_placement(n, &set, true, err)) != TSM_OK)
+            return rc;
+        if ((rc = check_owners(n, &set, err)) == TSM_OK)
+            rc = propose_edit(n, &set, err);
+        (void)watch_placement(n, &set, false, &harmless);
+    }
     return rc;
 }
 

@@ -23,12 +23,12 @@ void tsm_node_stamp(void *node, uint8_t *p, size_t len, uint64_t term)
         now = tsm_entry_time(p, len);
         if (now)
             atomic_store(&n->clock, now);
-        tsm_watches_judge(&n->watches, 0, p, len);
+        tsm_watches_check(&n->watches, 0, p, len);
         return;
     }
     if (last >= now && last - now <= BELIEVED_SECONDS * TSM_SEC)
         now = last + 1;
     tsm_entry_stamp(p, len, now);
     atomic_store(&n->clock, now);
-    tsm_watches_judge(&n->watches, term, p, len);
+    tsm_watches_check(&n->watches, term, p, len);
 }

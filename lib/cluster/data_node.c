@@ -26,7 +26,7 @@
 #include "cluster/sharding/type_answers.h"
 #include "cluster/recovery/external_changes.h"
 #include "proxy/watch.h"
-#include "query/change/seal.h"
+#include "query/change/canary.h"
 #include "raft/legacy.h"
 #include "store/disk/data_dir.h"
 #include "store/inventory/inventory.h"
@@ -187,7 +187,7 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     atomic_store(&n->watches.skipped, true);
     rc = give_up_files(n, err);
     if (rc == TSM_OK) /* the entries that the snapshot replaces may have deletes */
-        rc = tsm_seals_break(n->fs, n->dir, NULL, NULL, NULL, err);
+        rc = tsm_canaries_remove(n->fs, n->dir, NULL, NULL, NULL, err);
     if (rc == TSM_OK)
         rc = tsm_install_run(n->fs, n->dir, n->engine, s.meta, err);
     if (rc == TSM_OK)

@@ -5,7 +5,7 @@
 #include "base/num.h"
 #include "cluster/data_node_impl.h"
 #include "net/api/edit.h"
-#include "query/change/seal.h"
+#include "query/change/canary.h"
 #include "base/banned.h"
 
 enum { WAIT_MS = 5000 };
@@ -39,8 +39,8 @@ int tsm_node_watch(struct tsm_data_node *n, const struct tsm_edit_request *e, st
     uint8_t *bytes = tsm_watches_entry(tsm_node_watch_of(e), id, e->claim, e->to.database,
                                        e->measurements, e->nmeasurements, &len);
     int rc = tsm_node_propose(n, bytes, len, err);
-    if (rc == TSM_OK && e->nmeasurements && e->claim.seal == TSM_SEAL_CHECK)
-        rc = tsm_seal_apply(n->fs, n->dir, e->claim, e->to.database, *e->measurements, err);
+    if (rc == TSM_OK && e->nmeasurements && e->claim.canary == TSM_CANARY_CHECK)
+        rc = tsm_canary_apply(n->fs, n->dir, e->claim, e->to.database, *e->measurements, err);
     if (rc != TSM_OK || !e->nmeasurements)
         return rc;
     tsm_buf_printf(token, "%" PRIu64, id + identity_of(e->db));

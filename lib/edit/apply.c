@@ -456,10 +456,10 @@ static bool is_blind(const struct step *s)
 static int act(struct step *s, struct tsm_err *err)
 {
     uint64_t least = UINT64_MAX;
-    enum tsm_seal_step seal = s->e->guarded ? TSM_SEAL_CHECK : TSM_SEAL_NONE;
+    enum tsm_canary_step canary = s->e->guarded ? TSM_CANARY_CHECK : TSM_CANARY_NONE;
     int rc = TSM_EDIT_DISTURBED;
     for (int tries = 0; rc == TSM_EDIT_DISTURBED && tries < TRIES; tries++) {
-        if ((rc = tsm_edit_watch_seal(s->e, seal, err)) != TSM_OK ||
+        if ((rc = tsm_edit_watch_canary(s->e, canary, err)) != TSM_OK ||
             (rc = plan(s, least == UINT64_MAX, err)) != TSM_OK || !s->due)
             continue;
         if (least == UINT64_MAX && is_blind(s))
@@ -497,7 +497,7 @@ static int act_on_all(struct step *s, enum action action, struct tsm_err *err)
 
 /* A shard takes a new type only when the last value of the old one is gone. A server refuses
  * to remove what the write limits would not let the user write again. */
-static int carry_out(struct step *s, struct tsm_err *err)
+static int execute(struct step *s, struct tsm_err *err)
 {
     bool converts = s->e->command.verb == TSM_EDIT_CONVERT;
     int rc = act_on_all(s, converts ? REMOVE : WRITE, err);
@@ -546,14 +546,13 @@ uint64_t tsm_edit_count(const struct tsm_editor *e, size_t begin, size_t end)
 }
 
 /* An undo of convert that cannot write the old type puts the new values back. */
-static int turn_round(struct step *s, int rc, struct tsm_err *err)
+static int roll_forward(struct step *s, int rc, struct tsm_err *err)
 {
     struct tsm_err second;
     s->from = TSM_BEFORE;
     s->to = TSM_AFTER;
-    return carry_out(s, &second) == TSM_OK
-               ? rc
-               : tsm_err_wrap(err, rc, "%.400s; before that", second.msg);
+    return execute(s, &second) == TSM_OK ? rc
+                                         : tsm_err_wrap(err, rc, "%.400s; before that", second.msg);
 }
 
 static int take_step(struct step *s, struct tsm_err *err)
@@ -565,11 +564,11 @@ static int take_step(struct step *s, struct tsm_err *err)
     }
     f->done = s->begin;
     f->reach = s->end;
-    int rc = tsm_edit_saved_note(f, err);
+    int rc = tsm_edit_saved_sync(f, err);
     if (rc == TSM_OK)
-        rc = carry_out(s, err);
+        rc = execute(s, err);
     if (s->e->rejected && s->to == TSM_BEFORE && s->e->command.verb == TSM_EDIT_CONVERT)
-        rc = turn_round(s, rc, err);
+        rc = roll_forward(s, rc, err);
     f->overwritten += s->all_overwritten;
     tsm_free(s->holes);
     tsm_edit_chunk_release(&s->chunk);
@@ -585,7 +584,7 @@ int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *
     f->overwritten = f->phase == phase ? f->overwritten : 0;
     f->phase = phase;
     e->rejected = false;
-    e->guarded = forward && !e->opt->ignore_deletes && tsm_edit_saved_get(f, "sealed");
+    e->guarded = forward && !e->opt->ignore_deletes && tsm_edit_saved_get(f, "canary");
     e->result->unfinished = true;
     while (forward ? f->done < f->n : f->reach > 0) {
         struct step s = step_of(e, forward ? f->done : f->reach - 1,
@@ -597,12 +596,12 @@ int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *
         f->done = f->reach = forward ? s.end : s.begin;
         done += tsm_edit_count(e, s.begin, s.end);
     }
-    /* Without the seal, the next run could not repeat the last step. */
-    int rc = e->guarded ? tsm_edit_saved_note(f, err) : TSM_OK;
+    /* Without the canary, the next run could not repeat the last step. */
+    int rc = e->guarded ? tsm_edit_saved_sync(f, err) : TSM_OK;
     if (rc != TSM_OK || (rc = tsm_edit_end_watch(e, err)) != TSM_OK)
         return rc;
     f->phase = forward ? TSM_EDIT_EDITED : TSM_EDIT_UNDONE;
-    rc = tsm_edit_saved_note(f, err);
+    rc = tsm_edit_saved_sync(f, err);
     e->result->overwritten = f->overwritten;
     e->result->unfinished = rc != TSM_OK;
     return rc;

@@ -1,5 +1,5 @@
-/* edit/cast.c: a text is first read as the type that it looks like. Whole numbers and booleans then
- * pass through 128 bits. */
+/* edit/cast.c: converts values between types. A string is first parsed as the type that it looks
+ * like. Integers and booleans are converted through a 128-bit integer. */
 #include "edit/cast.h"
 
 #include <ctype.h>

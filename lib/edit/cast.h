@@ -5,11 +5,11 @@
 #include "base/num.h"
 #include "codec/values.h"
 
-/* False: the new type does not have this value. A new string points into text. */
+/* Converts *v, or returns false if the new type cannot hold it. A new string points into text. */
 bool tsm_edit_cast(enum tsm_type from, enum tsm_type to, union tsm_value *v,
                    char text[TSM_NUM_MAX]);
 
-/* The type with this tsm_type_name(), or TSM_NONE. */
+/* Returns the type with this tsm_type_name(), or TSM_NONE. */
 enum tsm_type tsm_edit_type_named(struct tsm_str name);
 
 #endif

@@ -1,4 +1,4 @@
-/* edit/chunk.c: columns of values, and their way to lines and back. */
+/* edit/chunk.c: stores columns of values, and converts them to and from line protocol. */
 #include "edit/chunk.h"
 
 #include <math.h>

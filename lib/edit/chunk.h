@@ -10,62 +10,62 @@ enum tsm_edit_side { TSM_BEFORE, TSM_AFTER };
 struct tsm_edit_cell {
     int64_t time;
     union {
-        uint64_t bits; /* of a number or a boolean */
+        uint64_t bits; /* the bits of a number or a boolean */
         const struct tsm_str *text;
     };
 };
 
 struct tsm_edit_run {
-    struct tsm_edit_cell *cells; /* ascending */
-    size_t n, cap;               /* cap 0: the cells belong to another run */
+    struct tsm_edit_cell *cells; /* the values, sorted by time */
+    size_t n, cap;               /* If cap is 0, the cells belong to another run. */
     enum tsm_type type;
-    uint8_t *marks; /* one for each cell, in the arena; or NULL */
+    uint8_t *marks; /* flags for each cell, in the chunk's arena; or NULL */
 };
 
 struct tsm_edit_column {
     struct tsm_edit_column *next;
-    struct tsm_edit_column *target;   /* that its values move to; or NULL */
-    struct tsm_edit_column **targets; /* the same for each old value, with field-to-tag */
+    struct tsm_edit_column *target;   /* the column that the values move to, or NULL */
+    struct tsm_edit_column **targets; /* for field-to-tag, the target of each old value */
     struct tsm_str field;
     struct tsm_edit_run side[2];
 };
 
 struct tsm_edit_series {
-    struct tsm_str key; /* as in a line */
+    struct tsm_str key; /* the series key, escaped as in line protocol */
     struct tsm_series names;
     struct tsm_edit_column *first, *last;
-    unsigned kind; /* of its fields in the chunk's set */
-    size_t stored; /* values that the last comparison has found in the database */
+    unsigned kind; /* the kind that this series' names have in the chunk's `fields` */
+    size_t stored; /* the number of values that the last comparison found in the database */
 };
 
-/* A zeroed struct is empty. It copies all texts. */
+/* A zeroed chunk is empty. A chunk copies all strings that are added to it. */
 struct tsm_edit_chunk {
     struct tsm_arena arena;
     struct tsm_name_set keys, fields;
-    struct tsm_edit_series **series;  /* as numbered by keys */
-    struct tsm_edit_column **columns; /* as numbered by fields */
+    struct tsm_edit_series **series;  /* the series, in the order of `keys` */
+    struct tsm_edit_column **columns; /* the columns, in the order of `fields` */
     size_t capseries, capcolumns;
 };
 
-void tsm_edit_chunk_release(struct tsm_edit_chunk *c); /* leaves it empty */
+void tsm_edit_chunk_release(struct tsm_edit_chunk *c); /* The chunk can be reused. */
 
-/* NULL: there is none. */
+/* These two functions return NULL if the chunk lacks the series or column. */
 struct tsm_edit_series *tsm_edit_series_find(const struct tsm_edit_chunk *c, struct tsm_str key);
 struct tsm_edit_column *tsm_edit_column_find(const struct tsm_edit_chunk *c,
                                              const struct tsm_edit_series *s, struct tsm_str field);
-/* These add what is missing. NULL: the key is not valid. */
+/* These two functions find or add a series or column. An invalid series key gives NULL. */
 struct tsm_edit_series *tsm_edit_series_add(struct tsm_edit_chunk *c, struct tsm_str key);
 struct tsm_edit_column *tsm_edit_column_add(struct tsm_edit_chunk *c, struct tsm_edit_series *s,
                                             struct tsm_str field);
 
-/* Makes the run own its cells, with room for so many more. */
+/* Makes the run own its cells, with capacity for `more` further cells. */
 void tsm_edit_run_reserve(struct tsm_edit_run *r, size_t more);
 void tsm_edit_run_add(struct tsm_edit_chunk *c, struct tsm_edit_run *r, int64_t time,
                       enum tsm_type type, union tsm_value v);
 
-/* The first cell that is not before the time, or n. */
+/* Returns the index of the first cell at or after `time`, or r->n. */
 size_t tsm_edit_run_find(const struct tsm_edit_run *r, int64_t time);
-/* Moves *at forward to the first cell that is not before the time. Whether it has that time. */
+/* Advances *at to the first cell at or after `time`. Returns true if the cell is at `time`. */
 static inline bool tsm_edit_seek(const struct tsm_edit_run *r, size_t *at, int64_t time)
 {
     while (*at < r->n && r->cells[*at].time < time)
@@ -104,17 +104,17 @@ static inline bool tsm_edit_equals(const struct tsm_edit_run *r, size_t i, enum 
 
 struct tsm_edit_lines {
     enum tsm_edit_side side;
-    uint8_t mark;  /* only cells that have it; 0: all */
-    unsigned jobs; /* threads, at least 1 */
-    /* For a sample: begins each line, and there are only a few. Else NULL. */
+    uint8_t mark;  /* Only cells with this flag are printed; 0 prints all. */
+    unsigned jobs; /* the number of threads, at least 1 */
+    /* Unless sign is NULL, only a few sample lines are printed, with sign as their prefix. */
     const char *sign;
 };
 
-/* TSM_EQUERY: some value of the chunk would not be read back from its line. */
+/* Returns TSM_EQUERY if line protocol cannot express some value of the chunk. */
 int tsm_edit_chunk_check(const struct tsm_edit_chunk *c, struct tsm_err *err);
 int tsm_edit_chunk_print(const struct tsm_edit_chunk *c, struct tsm_edit_lines l,
                          struct tsm_buf *out, struct tsm_err *err);
-/* Reads such lines as TSM_BEFORE. TSM_ECORRUPT. */
+/* Parses printed lines into the side TSM_BEFORE. Returns TSM_ECORRUPT for a bad line. */
 int tsm_edit_chunk_parse(struct tsm_edit_chunk *c, struct tsm_str lines, unsigned jobs,
                          struct tsm_err *err);
 

@@ -110,13 +110,13 @@ static void take_query(void *edit, const struct tsm_series_head *h, const struct
                        (int)name.n, name.p, (int)h->name.n, h->name.p, q ? "uses" : "may use",
                        s.name.n ? s.name.p : c->measurement->p);
         bool breaks = q && q->target && add_target(&s, q, &ast.arena, &text);
-        (breaks ? e->opt->warn : e->opt->tell)(e->opt->ctx, tsm_buf_cstr(&text));
+        (breaks ? e->opt->warn : e->opt->notify)(e->opt->ctx, tsm_buf_cstr(&text));
         tsm_buf_release(&text);
     }
     tsm_ast_release(&ast);
 }
 
-int tsm_edit_tell_continuous(struct tsm_editor *e, struct tsm_err *err)
+int tsm_edit_report_continuous(struct tsm_editor *e, struct tsm_err *err)
 {
-    return tsm_edit_ask(&e->reader, TSM_STR("SHOW CONTINUOUS QUERIES"), take_query, e, err);
+    return tsm_edit_query(&e->reader, TSM_STR("SHOW CONTINUOUS QUERIES"), take_query, e, err);
 }

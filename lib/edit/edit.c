@@ -17,8 +17,6 @@
 #include "edit/impl.h"
 #include "base/banned.h"
 
-static const char *const word_names[TSM_EDIT_WORDS] = {"command", "measurement", "first", "second"};
-
 void tsm_edit_result_release(struct tsm_edit_result *r)
 {
     tsm_buf_release(&r->file);
@@ -46,68 +44,6 @@ static int finish(struct tsm_editor *e, int rc)
         tsm_buf_puts(&e->result->file, e->saved.path);
     e->result->undoing = e->saved.phase == TSM_EDIT_UNDOING;
     release(e);
-    return rc;
-}
-
-/* ---- the request in the file ----------------------------------------------------------------- */
-
-static void put(struct tsm_buf *out, const char *name, const char *value)
-{
-    if (value)
-        tsm_edit_saved_put(out, name, tsm_str_of(value));
-}
-
-static int begin_file(struct tsm_editor *e, const struct tsm_edit_arguments *r, struct tsm_err *err)
-{
-    struct tsm_buf text = {0};
-    put(&text, "database", r->database);
-    put(&text, "rp", r->rp);
-    for (size_t i = 0; i < TSM_EDIT_WORDS; i++)
-        put(&text, word_names[i], r->words[i]);
-    put(&text, "where", r->where);
-    put(&text, "by", r->by);
-    put(&text, "on-conflict", r->on_conflict);
-    put(&text, "on-invalid", r->on_invalid);
-    put(&text, "condition", e->command.condition.p);
-    put(&text, "assignment", e->command.assignment.p);
-    put(&text, "place", e->opt->place);
-    put(&text, "save", e->opt->file);
-    put(&text, "sealed", e->command.verb == TSM_EDIT_CONVERT ? "yes" : NULL);
-    tsm_buf_printf(&text, "&now=%" PRId64, e->start);
-    int rc = tsm_edit_saved_begin(&e->saved, tsm_buf_view(&text), e->reader.database, err);
-    tsm_buf_release(&text);
-    return rc;
-}
-
-static struct tsm_edit_arguments saved_request(struct tsm_edit_saved *s)
-{
-    struct tsm_edit_arguments r = {
-        .database = tsm_edit_saved_get(s, "database"),
-        .rp = tsm_edit_saved_get(s, "rp"),
-        .where = tsm_edit_saved_get(s, "where"),
-        .by = tsm_edit_saved_get(s, "by"),
-        .on_conflict = tsm_edit_saved_get(s, "on-conflict"),
-        .on_invalid = tsm_edit_saved_get(s, "on-invalid"),
-    };
-    for (size_t i = 0; i < TSM_EDIT_WORDS; i++)
-        r.words[i] = tsm_edit_saved_get(s, word_names[i]);
-    return r;
-}
-
-/* From here on only the file counts, whether it is new or not. */
-static int adopt_file(struct tsm_editor *e, struct tsm_err *err)
-{
-    int rc = tsm_edit_saved_verify(&e->saved, err);
-    if (rc != TSM_OK)
-        return rc;
-    struct tsm_edit_arguments r = saved_request(&e->saved);
-    const char *assignment = tsm_edit_saved_get(&e->saved, "assignment");
-    r.words[2] = assignment ? assignment : r.words[2];
-    if (!tsm_parse_int(tsm_str_of(tsm_edit_saved_get(&e->saved, "now")), &e->start))
-        return tsm_err_set(err, TSM_ECORRUPT, "%s has no time", e->saved.path);
-    tsm_edit_command_release(&e->command);
-    rc = tsm_edit_command_parse(&e->command, &r, e->start, err);
-    e->command.condition = tsm_str_of(tsm_edit_saved_get(&e->saved, "condition"));
     return rc;
 }
 
@@ -155,7 +91,7 @@ static int check_owner(struct tsm_editor *e, const struct tsm_edit_arguments *r,
                        struct tsm_err *err)
 {
     struct tsm_edit_saved *s = &e->saved;
-    const struct tsm_edit_arguments own = saved_request(s);
+    const struct tsm_edit_arguments own = tsm_edit_saved_request(s);
     if (tsm_edit_identity(&own) != tsm_edit_identity(r))
         return tsm_err_set(err, TSM_EEXISTS, "%s belongs to another edit: give --save a new name",
                            s->path);
@@ -218,7 +154,7 @@ static bool edits_measurement(const struct tsm_edit_arguments *r, struct tsm_str
 static void note_earlier(const struct tsm_editor *e, const struct tsm_edit_arguments *r,
                          struct tsm_edit_saved *s, struct found *found)
 {
-    const struct tsm_edit_arguments other = saved_request(s);
+    const struct tsm_edit_arguments other = tsm_edit_saved_request(s);
     const struct tsm_edit_command *own = &e->command;
     struct tsm_edit_command c = {0};
     struct tsm_str path = tsm_arena_str(&found->arena, tsm_str_of(s->path));
@@ -241,14 +177,6 @@ static void note_earlier(const struct tsm_editor *e, const struct tsm_edit_argum
         *list = x;
     }
     tsm_edit_command_release(&c);
-}
-
-int tsm_edit_open_earlier(struct tsm_edit_earlier *x, struct tsm_err *err)
-{
-    if (x->edit.saved.fs)
-        return TSM_OK;
-    int rc = tsm_edit_saved_open(&x->edit.saved, x->edit.opt->fs, x->path, O_RDONLY, err);
-    return rc == TSM_OK ? adopt_file(&x->edit, err) : rc;
 }
 
 /* If neither the results nor the old values are there, a later edit may have moved the results. */
@@ -313,7 +241,7 @@ static int refuse_results(struct tsm_editor *e, const struct tsm_edit_arguments 
 static int check_other(const struct tsm_editor *e, const struct tsm_edit_arguments *r,
                        struct tsm_edit_saved *s, struct found *found, struct tsm_err *err)
 {
-    const struct tsm_edit_arguments other = saved_request(s);
+    const struct tsm_edit_arguments other = tsm_edit_saved_request(s);
     bool open = s->phase == TSM_EDIT_EDITING || s->phase == TSM_EDIT_UNDOING;
     bool here = same(tsm_edit_saved_get(s, "place"), e->opt->place);
     bool new_name = e->opt->file && !same(tsm_edit_saved_get(s, "save"), e->opt->file);
@@ -414,14 +342,14 @@ static int apply_linked(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_
     struct tsm_err cause;
     bool linked = make_link(e, &link, &cause) == TSM_OK;
     if (!linked)
-        e->opt->tell(e->opt->ctx,
-                     tsm_arena_printf(&e->saved.arena,
-                                      "if this is interrupted, repeat it only in this folder: %s",
-                                      cause.msg));
+        e->opt->notify(e->opt->ctx,
+                       tsm_arena_printf(&e->saved.arena,
+                                        "if this is interrupted, repeat it only in this folder: %s",
+                                        cause.msg));
     int rc = tsm_edit_apply(e, to, err);
     if (rc == TSM_OK && linked && !tsm_edit_leaves_values(&e->saved) &&
         tsm_fs_remove(e->opt->fs, link, &cause) != TSM_OK)
-        e->opt->tell(e->opt->ctx, cause.msg);
+        e->opt->notify(e->opt->ctx, cause.msg);
     return rc;
 }
 
@@ -441,23 +369,23 @@ static int keep_placement(const struct tsm_editor *e, struct tsm_err *err)
 /* A file stays only if the edit goes ahead. */
 static int save(struct tsm_editor *e, const struct tsm_edit_arguments *r, struct tsm_err *err)
 {
-    bool seals = e->command.verb == TSM_EDIT_CONVERT;
-    int rc = tsm_edit_watch_seal(e, seals ? TSM_SEAL_SET : TSM_SEAL_NONE, err);
+    bool converts = e->command.verb == TSM_EDIT_CONVERT;
+    int rc = tsm_edit_watch_canary(e, converts ? TSM_CANARY_SET : TSM_CANARY_NONE, err);
     if (rc == TSM_OK)
         rc = tsm_edit_reader_bind(&e->reader, &e->command, err);
     if (rc == TSM_OK && !e->opt->dry_run)
-        rc = begin_file(e, r, err);
+        rc = tsm_edit_begin_file(e, r, err);
     if (rc == TSM_OK)
         rc = tsm_edit_gather(e, err);
     if (rc == TSM_OK) /* fails if another edit has changed what was being read */
         rc = tsm_edit_watch(e, err);
     if (rc == TSM_OK && e->result->values && (rc = keep_placement(e, err)) == TSM_OK)
-        rc = tsm_edit_tell_continuous(e, err);
+        rc = tsm_edit_report_continuous(e, err);
     if (e->opt->dry_run ||
-        (rc == TSM_OK && e->result->values && (rc = adopt_file(e, err)) == TSM_OK))
+        (rc == TSM_OK && e->result->values && (rc = tsm_edit_adopt_file(e, err)) == TSM_OK))
         return rc;
-    struct tsm_err harmless; /* the next delete removes a seal that is left */
-    if (seals)
+    struct tsm_err harmless; /* the next delete removes a canary that is left */
+    if (converts)
         (void)tsm_edit_end_watch(e, &harmless);
     int removed = tsm_fs_remove(e->opt->fs, e->saved.path, rc == TSM_OK ? err : NULL);
     return rc == TSM_OK ? removed : rc;
@@ -494,7 +422,7 @@ static int check_data(struct tsm_editor *e, struct tsm_err *err)
 
 static int resume(struct tsm_editor *e, struct tsm_err *err)
 {
-    int rc = adopt_file(e, err);
+    int rc = tsm_edit_adopt_file(e, err);
     if (rc == TSM_OK)
         rc = tsm_edit_watch(e, err);
     if (rc == TSM_OK)
@@ -502,10 +430,10 @@ static int resume(struct tsm_editor *e, struct tsm_err *err)
     if (rc != TSM_OK || e->saved.phase == TSM_EDIT_EDITED)
         return rc;
     e->result->matched = e->result->values = tsm_edit_count(e, 0, e->saved.n);
-    return tsm_edit_tell_continuous(e, err);
+    return tsm_edit_report_continuous(e, err);
 }
 
-static int take_back(struct tsm_editor *e, int rc, struct tsm_err *err)
+static int roll_back(struct tsm_editor *e, int rc, struct tsm_err *err)
 {
     struct tsm_err second;
     if (apply_linked(e, TSM_BEFORE, &second) == TSM_OK)
@@ -517,14 +445,14 @@ static int take_back(struct tsm_editor *e, int rc, struct tsm_err *err)
 static int change(struct tsm_editor *e, bool fresh, struct tsm_err *err)
 {
     const struct tsm_edit_result *r = e->result;
-    e->opt->tell(e->opt->ctx, tsm_arena_printf(&e->saved.arena, "%s %s",
-                                               fresh ? "the old points are saved in"
-                                                     : "going on with the edit in",
-                                               e->saved.path));
+    e->opt->notify(e->opt->ctx, tsm_arena_printf(&e->saved.arena, "%s %s",
+                                                 fresh ? "the old points are saved in"
+                                                       : "going on with the edit in",
+                                                 e->saved.path));
     e->alone = fresh && !e->opt->shared;
     int rc = apply_linked(e, TSM_AFTER, err);
     if (e->rejected)
-        return take_back(e, rc, err);
+        return roll_back(e, rc, err);
     if (rc != TSM_OK || e->command.expression || e->command.on_invalid == TSM_EDIT_KEEP)
         return rc;
     rc = tsm_edit_count_left(e, err);
@@ -595,7 +523,7 @@ int tsm_edit_undo(const struct tsm_edit_store *store, const struct tsm_edit_opti
     struct tsm_editor e = {.store = store, .opt = opt, .result = result};
     *result = (struct tsm_edit_result){0};
     int rc = open_complete(&e.saved, opt, opt->dry_run ? O_RDONLY : O_RDWR, err);
-    if (rc != TSM_OK || (rc = adopt_file(&e, err)) != TSM_OK)
+    if (rc != TSM_OK || (rc = tsm_edit_adopt_file(&e, err)) != TSM_OK)
         return finish(&e, rc);
     rc = tsm_edit_reader_open(&e.reader, store, tsm_edit_saved_get(&e.saved, "database"), NULL,
                               err);

@@ -13,7 +13,7 @@
 
 enum { TSM_EDIT_WORDS = 4 };
 
-/* As on the command line of tsm-edit(1). A text that is not given is NULL. */
+/* The command line of tsm-edit(1). An argument that is not given is NULL. */
 struct tsm_edit_arguments {
     const char *database, *rp, *where;
     const char *words[TSM_EDIT_WORDS]; /* the command and its operands */
@@ -22,50 +22,51 @@ struct tsm_edit_arguments {
 
 struct tsm_edit_options {
     const struct tsm_fs *fs;
-    const char *file;  /* for the old points; NULL: one in the current folder */
-    const char *place; /* the directory or server, for the name of that file */
-    const char *links; /* a folder that leads to the files of other runs; or NULL */
-    bool shared;       /* others can write meanwhile */
+    const char *file;  /* the saved file's path; NULL chooses one in the current folder */
+    const char *place; /* the directory or server; it is hashed into the default file name */
+    const char *links; /* the folder with symbolic links to saved files, or NULL */
+    bool shared;       /* Other clients can write during the edit. */
     bool dry_run, skip_expired;
-    bool again;                 /* set-field may meet results of the same assignment */
-    bool ignore_deletes;        /* convert goes on though it may write deleted values */
-    struct tsm_reserve reserve; /* of the disk that gets the file */
-    uint64_t memory;            /* bytes for a chunk */
-    unsigned jobs;              /* threads, at least 1 */
-    int64_t (*now)(void);       /* tsm_now */
+    bool again;                 /* set-field may be applied to its own earlier results. */
+    bool ignore_deletes;        /* convert continues even if it may restore deleted values. */
+    struct tsm_reserve reserve; /* the space to leave free on the saved file's disk */
+    uint64_t memory;            /* the memory limit of a chunk, in bytes */
+    unsigned jobs;              /* the number of threads, at least 1 */
+    int64_t (*now)(void);       /* the clock, normally tsm_now */
     void *ctx;
-    void (*tell)(void *ctx, const char *text);
-    void (*warn)(void *ctx, const char *text); /* for what the user has to act on */
-    void (*progress)(void *ctx, const char *work, uint64_t values, uint64_t total); /* 0: unknown */
+    void (*notify)(void *ctx, const char *text);
+    void (*warn)(void *ctx, const char *text); /* Reports what the user has to act on. */
+    /* Reports progress. `total` is 0 if it is unknown. */
+    void (*progress)(void *ctx, const char *work, uint64_t values, uint64_t total);
 };
 
 /* All numbers but saved_bytes count values. */
 struct tsm_edit_result {
-    uint64_t matched; /* also those that need no change */
-    uint64_t values;  /* that the edit changes */
+    uint64_t matched; /* the selected values, including those that need no change */
+    uint64_t values;  /* the values that the edit changes */
     uint64_t conflicts, invalid;
-    uint64_t expired;       /* left alone, as the policy would reject them */
-    uint64_t overwritten;   /* left alone, as somebody else has changed or deleted them */
-    uint64_t revived;       /* that an undo has restored though their edited form was gone */
-    uint64_t blind;         /* that convert has written in the shard where it was interrupted */
-    uint64_t left;          /* that still have the old name or type afterwards */
-    uint64_t saved_bytes;   /* about the size of a new file, also in a dry run */
-    bool repeated;          /* an earlier run has finished the same command */
-    bool unfinished;        /* after an error: the database is partly changed */
-    bool undoing;           /* then only an undo can go on */
-    struct tsm_buf file;    /* that has the old points; empty: none */
-    struct tsm_buf samples; /* of a dry run: old lines after "- ", new ones after "+ " */
+    uint64_t expired;       /* values skipped because the retention policy would reject them */
+    uint64_t overwritten;   /* values skipped because another client changed or deleted them */
+    uint64_t revived;       /* values that an undo restored although their edited form was gone */
+    uint64_t blind;         /* values that convert wrote in the shard where it was interrupted */
+    uint64_t left;          /* values that still have the old name or type afterwards */
+    uint64_t saved_bytes;   /* the approximate size of a new saved file, also in a dry run */
+    bool repeated;          /* An earlier run has finished the same command. */
+    bool unfinished;        /* An error has left the database partly changed. */
+    bool undoing;           /* An undo is unfinished, so only an undo can continue. */
+    struct tsm_buf file;    /* the path of the saved file; empty if there is none */
+    struct tsm_buf samples; /* a dry run's old lines after "- ", and new ones after "+ " */
 };
 
 void tsm_edit_result_release(struct tsm_edit_result *r);
 
-/* TSM_EUSAGE: the request is wrong for any database. */
+/* Returns TSM_EUSAGE if the request is invalid regardless of the database. */
 int tsm_edit_check(const struct tsm_edit_arguments *request, struct tsm_err *err);
-/* Carries out the request, or goes on with it. *result is to be released in any case. */
+/* Executes or resumes the request. Release *result even after an error. */
 int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_arguments *request,
                  const struct tsm_edit_options *opt, struct tsm_edit_result *result,
                  struct tsm_err *err);
-/* Takes back the edit of opt->file, also an unfinished one. */
+/* Undoes the edit that is saved in opt->file, even an unfinished one. */
 int tsm_edit_undo(const struct tsm_edit_store *store, const struct tsm_edit_options *opt,
                   struct tsm_edit_result *result, struct tsm_err *err);
 /* Appends the name of the database that opt->file belongs to. */

@@ -1,5 +1,5 @@
-/* edit/formula.c: feeds the evaluator of queries. That one hides faults of arithmetic, so the
- * operands of each operation that can have one are computed and looked at, too. */
+/* edit/formula.c: evaluates set-field with the query evaluator. The evaluator hides overflow and
+ * division by zero, so the operands of such operations are computed and checked separately. */
 #include "edit/formula.h"
 
 #include "base/alloc.h"

@@ -207,7 +207,7 @@ static bool is_target(void *chunk, const struct tsm_edit_column *k)
     return k->side[TSM_AFTER].n;
 }
 
-static void keep_standing(void *chunk, struct tsm_edit_column *k, const struct tsm_edit_values *v)
+static void keep_existing(void *chunk, struct tsm_edit_column *k, const struct tsm_edit_values *v)
 {
     const struct tsm_edit_run *after = &k->side[TSM_AFTER];
     for (size_t i = 0, at = tsm_edit_run_find(after, *v->times); i < v->n && at < after->n; i++)
@@ -223,7 +223,7 @@ static int sample(const struct tsm_edit_chunk *c, struct tsm_buf *out, struct ts
               : tsm_edit_chunk_print(c, (struct tsm_edit_lines){TSM_AFTER, 0, 1, "+ "}, out, err);
 }
 
-static int judge(const struct gather *g, struct tsm_err *err)
+static int check_faults(const struct gather *g, struct tsm_err *err)
 {
     const struct tsm_edit_command *c = &g->e->command;
     const struct tsm_edit_rule *r = &g->rule;
@@ -292,7 +292,7 @@ static int save_chunk(struct reading *r, struct tsm_err *err)
 {
     struct gather *g = r->g;
     struct tsm_editor *e = g->e;
-    const struct tsm_edit_match standing = {&r->chunk, is_target, keep_standing, &r->chunk};
+    const struct tsm_edit_match standing = {&r->chunk, is_target, keep_existing, &r->chunk};
     uint64_t before = g->rule.values;
     int rc = tally_target(g, &r->chunk, err);
     if (rc == TSM_OK)
@@ -311,7 +311,7 @@ static int save_chunk(struct reading *r, struct tsm_err *err)
     e->result->expired += e->opt->dry_run ? r->expired : 0;
     if (e->opt->dry_run && !e->result->samples.len)
         rc = sample(&r->chunk, &e->result->samples, err);
-    if (rc != TSM_OK || (!e->opt->dry_run && judge(g, NULL) != TSM_OK))
+    if (rc != TSM_OK || (!e->opt->dry_run && check_faults(g, NULL) != TSM_OK))
         return rc; /* the rest is only counted */
     return add_record(r, g->rule.values - before, err);
 }
@@ -593,7 +593,7 @@ int tsm_edit_gather(struct tsm_editor *e, struct tsm_err *err)
     e->result->values = g.rule.values;
     e->result->conflicts = g.rule.conflicts.count;
     e->result->invalid = g.rule.invalid.count;
-    rc = judge(&g, err);
+    rc = check_faults(&g, err);
     if (rc == TSM_OK && e->opt->dry_run && g.rule.values)
         rc = check_room(&g, e->result->saved_bytes, err);
     bool exposed = is_exposed(e) && !e->opt->dry_run && g.rule.values;

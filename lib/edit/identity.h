@@ -4,9 +4,9 @@
 
 #include "edit/command.h"
 
-/* The same for all spellings of a request, at any time. 0: it is not valid. */
+/* Returns a hash that depends neither on spelling nor on the clock, or 0 if r is invalid. */
 uint64_t tsm_edit_identity(const struct tsm_edit_arguments *r);
-/* Whether two set-field commands apply the same formula, each to its own field. */
+/* Returns true if two set-field commands apply the same formula, each to its own field. */
 bool tsm_edit_assign_alike(const struct tsm_edit_command *a, const struct tsm_edit_command *b);
 
 #endif

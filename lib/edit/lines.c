@@ -1,4 +1,4 @@
-/* edit/lines.c: a few batches are parsed ahead, and their memory is used again in turn. */
+/* edit/lines.c: parses a few batches ahead in parallel, and reuses their buffers. */
 #include "edit/lines.h"
 
 #include "base/alloc.h"

@@ -1,14 +1,14 @@
-/* edit/lines.h: takes a long text of line protocol apart. */
+/* edit/lines.h: splits a long text of line protocol into batches, and parses them. */
 #ifndef TSM_EDIT_LINES_H
 #define TSM_EDIT_LINES_H
 
 #include "format/line.h"
 
-/* The length of the first whole lines within `most` bytes; more for a long line. */
+/* Returns the length of the first lines that fit in `most` bytes, but at least of one line. */
 size_t tsm_edit_batch_length(struct tsm_str lines, size_t most);
 
-/* Parses lines with times in nanoseconds on so many threads. take() gets the batches in order, one
- * at a time, on any of them. TSM_EQUERY for the first bad line. */
+/* tsm_edit_parse() parses lines with nanosecond times on `jobs` threads. take() gets the batches in
+ * order, one at a time, on any thread. The first bad line gives TSM_EQUERY. */
 typedef int tsm_edit_points_fn(void *ctx, struct tsm_points *points, struct tsm_err *err);
 int tsm_edit_parse(struct tsm_str lines, int64_t now, unsigned jobs, tsm_edit_points_fn *take,
                    void *ctx, struct tsm_err *err);

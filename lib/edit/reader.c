@@ -1,4 +1,4 @@
-/* edit/reader.c: statements about policies and names, and rows as runs of values. */
+/* edit/reader.c: queries policies and names, and turns result rows into runs of values. */
 #include "edit/reader.h"
 
 #include "base/alloc.h"
@@ -9,8 +9,8 @@
 
 enum { LISTED_VALUES = 64 }; /* of one tag in a condition */
 
-int tsm_edit_ask(struct tsm_edit_reader *r, struct tsm_str text, tsm_row_fn *take, void *ctx,
-                 struct tsm_err *err)
+int tsm_edit_query(struct tsm_edit_reader *r, struct tsm_str text, tsm_row_fn *take, void *ctx,
+                   struct tsm_err *err)
 {
     struct tsm_row_sink rows = tsm_row_sink(take, ctx);
     return r->copier.ask(r->copier.ctx, text, &rows.sink, err);
@@ -62,7 +62,7 @@ int tsm_edit_reader_open(struct tsm_edit_reader *r, const struct tsm_edit_store 
     r->database = tsm_arena_str(&r->arena, tsm_str_of(database));
     tsm_buf_puts(&text, "SHOW RETENTION POLICIES ON ");
     tsm_quote_ident(&text, r->database);
-    int rc = tsm_edit_ask(r, tsm_buf_view(&text), take_policy, r, err);
+    int rc = tsm_edit_query(r, tsm_buf_view(&text), take_policy, r, err);
     tsm_buf_release(&text);
     if (rc != TSM_OK || !rp)
         return rc;
@@ -122,7 +122,7 @@ static int show_keys(struct schema *s, const char *of, size_t policy, enum tsm_e
     tsm_buf_puts(&text, " FROM ");
     tsm_copier_source(&text, &part);
     tsm_buf_puts(&text, where);
-    int rc = tsm_edit_ask(s->r, tsm_buf_view(&text), take_key, s, err);
+    int rc = tsm_edit_query(s->r, tsm_buf_view(&text), take_key, s, err);
     tsm_buf_release(&text);
     return rc;
 }
@@ -299,7 +299,7 @@ static void find_wanted(struct matcher *k, const struct tsm_copier_part *p)
 }
 
 /* Spares the server other series, if the wanted ones have few values of this tag. */
-static void narrow(struct matcher *k, struct tsm_str tag)
+static void filter_by_tag(struct matcher *k, struct tsm_str tag)
 {
     struct tsm_name_set values = {0};
     bool few = tsm_copier_can_name(tag);
@@ -341,7 +341,7 @@ int tsm_edit_match(struct tsm_edit_reader *r, struct tsm_copier_part part,
     if (part.condition.n)
         tsm_buf_printf(&k.condition, "(%.*s)", (int)part.condition.n, part.condition.p);
     for (size_t i = 0; k.n && i < k.wanted[0]->names.ntags; i++)
-        narrow(&k, k.wanted[0]->names.tags[i].key);
+        filter_by_tag(&k, k.wanted[0]->names.tags[i].key);
     part.condition = tsm_buf_view(&k.condition);
     int rc = k.n ? tsm_edit_scan(r, part, &scan, err) : TSM_OK;
     tsm_free(k.wanted);

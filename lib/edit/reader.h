@@ -1,4 +1,4 @@
-/* edit/reader.h: what an edit asks of its database. Values come through the copier. */
+/* edit/reader.h: reads policies, names and values for an edit, through struct tsm_copier. */
 #ifndef TSM_EDIT_READER_H
 #define TSM_EDIT_READER_H
 
@@ -10,7 +10,7 @@
 struct tsm_edit_policy {
     struct tsm_str name;
     int64_t duration, shard_duration;
-    bool mixed; /* a field of the source or target has several types */
+    bool mixed; /* A field of the source or target has several types. */
 };
 
 struct tsm_edit_reader {
@@ -21,38 +21,38 @@ struct tsm_edit_reader {
     struct tsm_arena arena;
 };
 
-/* Lists the policies, or only rp unless it is NULL. r is to be released in any case. */
+/* Loads the policy rp, or all policies if rp is NULL. Release r even after an error. */
 int tsm_edit_reader_open(struct tsm_edit_reader *r, const struct tsm_edit_store *store,
                          const char *database, const char *rp, struct tsm_err *err);
 void tsm_edit_reader_release(struct tsm_edit_reader *r);
-/* tsm_edit_command_bind() with the names that the database has. Sets `mixed`. */
+/* Calls tsm_edit_command_bind() with the database's schema, and sets each policy's `mixed`. */
 int tsm_edit_reader_bind(struct tsm_edit_reader *r, struct tsm_edit_command *c,
                          struct tsm_err *err);
-int tsm_edit_ask(struct tsm_edit_reader *r, struct tsm_str text, tsm_row_fn *take, void *ctx,
-                 struct tsm_err *err);
+int tsm_edit_query(struct tsm_edit_reader *r, struct tsm_str text, tsm_row_fn *take, void *ctx,
+                   struct tsm_err *err);
 
 /* Some values of one field in one series. Later calls have later times. */
 struct tsm_edit_values {
     struct tsm_str field;
     const int64_t *times;
-    struct tsm_cells cells; /* has no nulls */
+    struct tsm_cells cells; /* the values, without nulls */
     size_t n;
 };
 
 struct tsm_edit_scan {
-    /* 1: values() is to be called for this series; 0; or an error. key is empty if no line can name
-     * the series. NULL: all are wanted. */
+    /* Returns 1 to have values() called for this series, 0 to skip it, or an error. key is empty if
+     * line protocol cannot express the series. A NULL callback selects all series. */
     int (*series)(void *ctx, const struct tsm_series *s, struct tsm_str key, struct tsm_err *err);
     void (*values)(void *ctx, const struct tsm_edit_values *v);
     void *ctx;
 };
 
-/* The part lies in one shard, and its fields ascend. Its database need not be set. */
+/* Reads a part, which must lie in one shard and have sorted fields. Its database may be unset. */
 int tsm_edit_scan(struct tsm_edit_reader *r, struct tsm_copier_part part,
                   const struct tsm_edit_scan *scan, struct tsm_err *err);
 
-/* Gives take() the stored values of those columns of the chunk for which wanted() is true, and
- * maybe of others. Sets `stored` in their series. The part needs no condition. */
+/* tsm_edit_match() calls take() with the stored values of the columns that wanted() selects, and
+ * maybe of others. It sets `stored` in their series. The part needs no condition. */
 struct tsm_edit_match {
     struct tsm_edit_chunk *chunk;
     bool (*wanted)(void *ctx, const struct tsm_edit_column *k);
@@ -64,7 +64,7 @@ int tsm_edit_match(struct tsm_edit_reader *r, struct tsm_copier_part part,
 
 /* Numbers of values by field and type. A zeroed struct is empty. */
 struct tsm_edit_tally {
-    struct tsm_name_set types; /* the kind is the type */
+    struct tsm_name_set types; /* the field names, each with its type as the kind */
     uint64_t *counts;
     size_t cap;
     struct tsm_arena arena;
@@ -73,9 +73,9 @@ void tsm_edit_tally_add(struct tsm_edit_tally *t, struct tsm_str field, enum tsm
                         uint64_t n);
 int tsm_edit_tally(struct tsm_edit_reader *r, struct tsm_copier_part part, struct tsm_edit_tally *t,
                    struct tsm_err *err);
-void tsm_edit_tally_release(struct tsm_edit_tally *t); /* leaves it empty */
+void tsm_edit_tally_release(struct tsm_edit_tally *t); /* The tally can be reused. */
 
-/* The measurement and the field of one side of a command. */
+/* Returns the part that selects the measurement and field of one side of a command. */
 struct tsm_copier_part tsm_edit_part(const struct tsm_edit_command *c, enum tsm_edit_side side,
                                      struct tsm_str rp, int64_t from, int64_t to);
 

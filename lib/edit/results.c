@@ -4,6 +4,8 @@
  * The saved file of each later edit tells which values it took, and where they went. So a value
  * that merely equals a result is never taken for one.
  */
+#include <fcntl.h>
+
 #include "edit/impl.h"
 #include "edit/rule.h"
 #include "base/banned.h"
@@ -15,6 +17,14 @@ struct stage {
     struct tsm_copier_part part; /* contains the results, which are in one field */
     bool marked, stored;         /* whether the chunk has a result, and whether the database does */
 };
+
+int tsm_edit_open_earlier(struct tsm_edit_earlier *x, struct tsm_err *err)
+{
+    if (x->edit.saved.fs)
+        return TSM_OK;
+    int rc = tsm_edit_saved_open(&x->edit.saved, x->edit.opt->fs, x->path, O_RDONLY, err);
+    return rc == TSM_OK ? tsm_edit_adopt_file(&x->edit, err) : rc;
+}
 
 static void mark(struct stage *s, struct tsm_edit_run *r, size_t i)
 {

@@ -1,4 +1,5 @@
-/* edit/rule.c: a value that stays is on both sides of its column, and one that goes only before. */
+/* edit/rule.c: derives new values. A value that stays is on both sides of its column, and a removed
+ * value only on the side TSM_BEFORE. */
 #include "edit/rule.h"
 
 #include <math.h>

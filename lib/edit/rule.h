@@ -8,24 +8,24 @@
 
 struct tsm_edit_fault {
     uint64_t count;
-    struct tsm_err first; /* describes one */
+    struct tsm_err first; /* the message for the first fault */
 };
 
 struct tsm_edit_rule {
     const struct tsm_edit_command *command;
     const struct tsm_name_set *types; /* the target's fields in the shard; the kind is the type */
-    struct tsm_edit_fault conflicts, invalid; /* grow */
-    uint64_t misfits; /* grows by the invalid results that another type would hold */
-    uint64_t values;  /* grows by those that change */
+    struct tsm_edit_fault conflicts, invalid; /* running totals over all chunks */
+    uint64_t misfits; /* the running total of invalid results that another type could hold */
+    uint64_t values;  /* the running total of changed values */
 };
 
-/* Fills TSM_AFTER. The values that stand at the target need not be in the chunk yet.
- * field-to-tag takes the values that it leaves alone out of the chunk. */
+/* Computes the side TSM_AFTER. The target's existing values need not be in the chunk yet.
+ * field-to-tag removes the values that it does not change from the chunk. */
 int tsm_edit_derive(struct tsm_edit_rule *r, struct tsm_edit_chunk *c, struct tsm_err *err);
-/* Then decides between those and the new ones. */
+/* Resolves conflicts between the derived values and the target's existing values. */
 void tsm_edit_resolve(struct tsm_edit_rule *r, struct tsm_edit_chunk *c);
 
-/* The kind of a field in such a set of types, or TSM_NONE. */
+/* Returns a field's type in a set like tsm_edit_rule.types, or TSM_NONE. */
 enum tsm_type tsm_edit_type_in(const struct tsm_name_set *types, struct tsm_str field);
 
 #endif

@@ -1,4 +1,5 @@
-/* edit/saved.c: the state lies in the file's first sector, so that a power cut leaves it whole. */
+/* edit/saved.c: reads and writes saved files. The state line lies in the first sector, so that a
+ * power cut cannot tear it. */
 #include "edit/saved.h"
 
 #include <errno.h>
@@ -67,7 +68,7 @@ static void print_state(const struct tsm_edit_saved *s, char line[STATE_BYTES + 
     snprintf(line + n, NUMBER_BYTES + 1, "%016" PRIx64 "\n", tsm_hash(tsm_str(line, n)));
 }
 
-int tsm_edit_saved_note(struct tsm_edit_saved *s, struct tsm_err *err)
+int tsm_edit_saved_sync(struct tsm_edit_saved *s, struct tsm_err *err)
 {
     char line[STATE_BYTES + 1];
     print_state(s, line);
@@ -224,7 +225,7 @@ int tsm_edit_saved_begin(struct tsm_edit_saved *s, struct tsm_str request, struc
     tsm_buf_reset(&s->text);
     int rc = tsm_edit_saved_cut(s, 0, err);
     s->size = STATE_BYTES;
-    if (rc != TSM_OK || (rc = tsm_edit_saved_note(s, err)) != TSM_OK)
+    if (rc != TSM_OK || (rc = tsm_edit_saved_sync(s, err)) != TSM_OK)
         return rc;
     tsm_buf_str(&s->text, request);
     tsm_buf_puts(&s->text, "\n# DML\n");
@@ -272,7 +273,7 @@ int tsm_edit_saved_verify(struct tsm_edit_saved *s, struct tsm_err *err)
 {
     struct record r = {0};
     int rc = TSM_OK;
-    if (s->phase == TSM_EDIT_SAVING && (rc = tsm_edit_saved_note(s, err)) == TSM_OK &&
+    if (s->phase == TSM_EDIT_SAVING && (rc = tsm_edit_saved_sync(s, err)) == TSM_OK &&
         (rc = tsm_fs_sync_parent(s->fs, s->path, err)) == TSM_OK)
         rc = read_request(s, err);
     for (uint64_t at = s->first_chunk; at < s->size && rc == TSM_OK;

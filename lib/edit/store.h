@@ -15,18 +15,19 @@
 #include "query/change/removal.h"
 #include "query/context/options.h"
 
-/* Since watch(), somebody else may have written or deleted there, or the watch is lost. Parts of
- * the request may have been carried out. Watch and read again. */
+/* This error means that the watch is lost, or that another client may have changed the same points
+ * since watch(). The request may be partly executed. Watch and read again. */
 enum { TSM_EDIT_DISTURBED = TSM_ELAST - 1 };
 
 struct tsm_edit_store {
     void *ctx;
-    /* Runs statements that only read. One that fails is an error, and so is an incomplete shard.
-     * They see all acknowledged writes, with their exact types. */
+    /* Runs read-only statements, which see all acknowledged writes with their exact types. A failed
+     * statement or an incomplete shard is an error. */
     int (*ask)(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm_err *err);
-    /* Ends the last watch, and starts one on these measurements (unescaped) in all policies. It is
-     * needed before write() and remove(). A directory is locked from then until close().
-     * TSM_EQUERY: another edit claims one of them, or has done so since the last watch. */
+    /* Ends the last watch, and starts one on these measurements (unescaped) in all policies.
+     * write() and remove() need a watch. A directory stays locked until close(). Returns TSM_EQUERY
+     * if another edit claims one of the measurements, or has done so since the last watch, or if a
+     * check finds no canary. */
     int (*watch)(void *ctx, const struct tsm_str *measurements, size_t n,
                  struct tsm_edit_claim claim, struct tsm_err *err);
     /* Stores whole lines with times in nanoseconds durably. Subscribers do not get them. A rejected
@@ -37,16 +38,16 @@ struct tsm_edit_store {
     int (*remove)(void *ctx, const struct tsm_removal *r, struct tsm_err *err);
     /* Frees the store, also after an error. */
     int (*close)(void *ctx, struct tsm_err *err);
-    /* A quicker tsm_copier_shards(), for all measurements of a policy. May be NULL. */
+    /* Lists a policy's shards faster than tsm_copier_shards(). This callback may be NULL. */
     int (*shards)(void *ctx, struct tsm_str rp, struct tsm_copier_shards *out, struct tsm_err *err);
     /* Checks the plan, and places its target. It needs no watch, and may append a warning. */
     int (*prepare)(void *ctx, const struct tsm_edit_plan *plan, struct tsm_buf *warning,
                    struct tsm_err *err);
 };
 
-/* The store of opt->database in opt->dir. It also uses fs, jobs, memory and now. What opt points to
- * must outlive the store. Its writes ignore the write limits of a policy, but not the duration.
- * Each of them makes files, so they should be large. */
+/* Opens opt->database in opt->dir, also using opt's fs, jobs, memory and now. What opt points to
+ * must outlive the store. Writes ignore a policy's write limits, but not its duration. Each write
+ * creates files, so writes should be large. */
 int tsm_edit_store_directory(const struct tsm_query_options *opt, struct tsm_edit_store *s,
                              struct tsm_err *err);
 

@@ -10,7 +10,7 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "edit/lines.h"
-#include "query/change/seal.h"
+#include "query/change/canary.h"
 #include "query/query.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/data_lock.h"
@@ -55,8 +55,8 @@ static int watch(void *ctx, const struct tsm_str *measurements, size_t n,
     int rc = open_engine(d, err);
     if (rc != TSM_OK)
         return rc;
-    return tsm_seal_apply(d->opt.fs, d->opt.dir, claim, d->opt.database,
-                          n ? *measurements : TSM_STR(""), err);
+    return tsm_canary_apply(d->opt.fs, d->opt.dir, claim, d->opt.database,
+                            n ? *measurements : TSM_STR(""), err);
 }
 
 /* Also takes over the log of a killed writer, whose points are older than those of the edit. */

@@ -48,8 +48,8 @@ static int ask(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm
 static int post(struct server *s, enum tsm_edit_step step, struct tsm_str rp, struct tsm_str body,
                 struct tsm_buf *token, struct tsm_err *err)
 {
-    char number[24], edit[24], bars = (char)('0' + s->claim.bars);
-    char seal = (char)('0' + s->claim.seal);
+    char number[24], edit[24], blocks = (char)('0' + s->claim.blocks);
+    char canary = (char)('0' + s->claim.canary);
     snprintf(edit, sizeof edit, "%" PRIu64, s->claim.edit);
     snprintf(number, sizeof number, "%" PRIu64, ++s->number);
     const struct tsm_client_parameter p[] = {
@@ -59,8 +59,8 @@ static int post(struct server *s, enum tsm_edit_step step, struct tsm_str rp, st
         {"watch", tsm_buf_view(&s->token)},
         {"number", tsm_str_of(number)},
         {"edit", tsm_str_of(edit)},
-        {"claim", tsm_str(&bars, 1)},
-        {"seal", tsm_str(&seal, 1)},
+        {"claim", tsm_str(&blocks, 1)},
+        {"canary", tsm_str(&canary, 1)},
         {"limits", TSM_STR("ignore")},
     };
     const struct tsm_client_request r = {

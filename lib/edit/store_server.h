@@ -5,9 +5,9 @@
 #include "edit/store.h"
 #include "net/client/client.h"
 
-/* The client and the name must outlive the store. A busy server is asked again for the client's
- * patience. Only an administrator's edit ignores the write limits of a policy. TSM_EUSAGE: the
- * server is none of ours. One that is too old refuses the first watch. */
+/* Opens a database on a server. `client` and `database` must outlive the store. Requests to a busy
+ * server are retried for the client's `patience`. Only an administrator's edit ignores write
+ * limits. Returns TSM_EUSAGE if the server is not tsmkit; an old one refuses the first watch. */
 int tsm_edit_store_server(struct tsm_client *client, struct tsm_str database,
                           struct tsm_edit_store *s, struct tsm_err *err);
 

@@ -1,4 +1,5 @@
-/* proxy/edits.c: keeps no state. Its token has "_GROUP-TOKEN" for each group with a watch. */
+/* proxy/edits.c: routes the steps of an edit without keeping state. The client's token has a part
+ * "_GROUP-TOKEN" for each group with a watch. */
 #include "proxy/edits.h"
 
 #include <inttypes.h>
@@ -15,11 +16,11 @@ struct step {
     const struct tsm_edit_request *e;
     const struct tsm_meta *meta;
     const struct tsm_database *db;
-    enum tsm_edit_bars bars; /* in the group at hand */
-    enum tsm_seal_step seal; /* likewise */
+    enum tsm_edit_blocks blocks; /* what the claim blocks in the current group */
+    enum tsm_canary_step canary; /* the canary step for the current group */
 };
 
-/* Empty: the group has no watch. */
+/* Returns a group's part of the token, which is empty if the group has no watch. */
 static struct tsm_str token_of(struct tsm_str all, uint64_t group)
 {
     char prefix[32];
@@ -32,14 +33,14 @@ static struct tsm_str token_of(struct tsm_str all, uint64_t group)
     return end ? tsm_str(rest.p, (size_t)(end - rest.p)) : rest;
 }
 
-/* group 0: the first one, while there is no map. */
+/* Group 0 means the metadata group, while there is no map. */
 static int send_to(const struct step *s, uint64_t group, struct tsm_str body, struct tsm_buf *token,
                    struct tsm_err *err)
 {
     const struct tsm_edit_request *e = s->e;
     const struct tsm_lane *lane = tsm_group_lane(s->lanes, group);
-    char map[TSM_MAP_VERSION_SIZE] = "", number[24], edit[24], bars = (char)('0' + s->bars);
-    char seal = (char)('0' + s->seal);
+    char map[TSM_MAP_VERSION_SIZE] = "", number[24], edit[24], blocks = (char)('0' + s->blocks);
+    char canary = (char)('0' + s->canary);
     if (!lane)
         return tsm_err_set(err, TSM_EBUSY, "group %" PRIu64 " has no members", group);
     if (group)
@@ -53,8 +54,8 @@ static int send_to(const struct step *s, uint64_t group, struct tsm_str body, st
         {"watch", group ? token_of(e->token, group) : e->token},
         {"number", tsm_str_of(number)},
         {"edit", tsm_str_of(edit)},
-        {"claim", tsm_str(&bars, 1)},
-        {"seal", tsm_str(&seal, 1)},
+        {"claim", tsm_str(&blocks, 1)},
+        {"canary", tsm_str(&canary, 1)},
         {"limits", tsm_str_of(e->to.ignore_limits ? "ignore" : "")},
         {"map", tsm_str_of(map)},
     };
@@ -83,8 +84,8 @@ static int watch_in(struct step *s, uint64_t group, struct tsm_buf *token, struc
         owns |= p ? tsm_placement_has(p, group) : s->meta->map.ngroups == 1;
         unplaced |= !p;
     }
-    s->bars = owns ? s->e->claim.bars : TSM_BARS_NOTHING;
-    s->seal = owns || unplaced ? s->e->claim.seal : TSM_SEAL_NONE;
+    s->blocks = owns ? s->e->claim.blocks : TSM_BLOCKS_NOTHING;
+    s->canary = owns || unplaced ? s->e->claim.canary : TSM_CANARY_NONE;
     int rc = owns || unplaced || concerned ? send_to(s, group, s->e->body, &part, err) : TSM_OK;
     if (rc == TSM_OK && part.len)
         tsm_buf_printf(token, GROUP_PREFIX "%s", group, tsm_buf_cstr(&part));
@@ -107,7 +108,7 @@ static int end_watches(const struct step *s, struct tsm_err *err)
     return rc;
 }
 
-/* groups: that of each point or span. */
+/* Sends one group its points or spans. `groups` has the owner of each point or span. */
 static int send_share(const struct step *s, const uint64_t *groups, uint64_t group,
                       struct tsm_err *err)
 {
@@ -185,7 +186,8 @@ static int copy_placement(const struct step *s, struct tsm_placer *placer,
     struct tsm_map_edit e = {.kind = from->tag.n ? TSM_MAP_SET : TSM_MAP_PLACE,
                              .database = s->e->to.database,
                              .measurements = {&name, 1, 1},
-                             .tag = from->tag};
+                             .tag = from->tag,
+                             .state = from->tag.n > 0};
     if (from->tag.n)
         e.slots = from->slots;
     else if (g && !g->draining)
@@ -194,7 +196,7 @@ static int copy_placement(const struct step *s, struct tsm_placer *placer,
 }
 
 /* A target that has a placement may have points, and so keeps it. */
-static int keep_placement(const struct step *s, struct tsm_placer *placer, struct tsm_buf *warning,
+static int keep_placement(struct step *s, struct tsm_placer *placer, struct tsm_buf *warning,
                           struct tsm_err *err)
 {
     const struct tsm_edit_plan *plan = &s->e->plan;
@@ -202,8 +204,14 @@ static int keep_placement(const struct step *s, struct tsm_placer *placer, struc
         return TSM_OK;
     const struct tsm_placement *from = tsm_placement_find(s->db, plan->source);
     const struct tsm_placement *to = tsm_placement_find(s->db, plan->target);
-    if (from && !to && !plan->dry_run)
-        return copy_placement(s, placer, from, err);
+    if (from && !to && !plan->dry_run) {
+        int rc = copy_placement(s, placer, from, err);
+        /* The target's first writer may have placed it meanwhile. */
+        if (rc == TSM_OK || take_map(s, &(struct tsm_err){0}) != TSM_OK ||
+            !(to = tsm_placement_find(s->db, plan->target)))
+            return rc;
+        from = tsm_placement_find(s->db, plan->source);
+    }
     if (from && to && from->tag.n && (!to->tag.n || tsm_str_eq(to->tag, plan->tag)))
         tsm_buf_printf(
             warning,
@@ -216,7 +224,7 @@ static int keep_placement(const struct step *s, struct tsm_placer *placer, struc
 int tsm_proxy_edit(struct tsm_group_lanes *lanes, struct tsm_placer *placer,
                    const struct tsm_edit_request *e, struct tsm_buf *token, struct tsm_err *err)
 {
-    struct step s = {.lanes = lanes, .e = e, .bars = e->claim.bars, .seal = e->claim.seal};
+    struct step s = {.lanes = lanes, .e = e, .blocks = e->claim.blocks, .canary = e->claim.canary};
     int rc = take_map(&s, err);
     if (rc == TSM_OK && e->step == TSM_STEP_PREPARE)
         rc = keep_placement(&s, placer, token, err);

@@ -6,7 +6,7 @@
 #include "proxy/group_lanes.h"
 #include "proxy/placer.h"
 
-/* As edit() of struct tsm_service. */
+/* Sends one step of an edit to the groups that it affects, as edit() of struct tsm_service. */
 int tsm_proxy_edit(struct tsm_group_lanes *lanes, struct tsm_placer *placer,
                    const struct tsm_edit_request *e, struct tsm_buf *token, struct tsm_err *err);
 

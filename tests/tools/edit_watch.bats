@@ -147,13 +147,13 @@ race() {
     for n in 0 1 2; do
         holds $n m '2 30 4 5'
     done
-    gives 200 0 'edit?db=x&step=watch&edit=7&claim=2&seal=1' --data-binary $'\1m'
+    gives 200 0 'edit?db=x&step=watch&edit=7&claim=2&canary=1' --data-binary $'\1m'
     tsm-cluster -H "$(at 0)" lead "${raft[5]}"
     run -1 tsm-query -H "$(at 1)" -b x 'DELETE FROM m'
     [[ $output == *'is converting'* ]]
-    gives 200 1 'edit?db=x&step=watch&edit=7&claim=2&seal=2' --data-binary $'\1m'
+    gives 200 1 'edit?db=x&step=watch&edit=7&claim=2&canary=2' --data-binary $'\1m'
     must 0 'DROP SHARD 1'
-    gives 400 2 'edit?db=x&step=watch&edit=7&claim=2&seal=2' --data-binary $'\1m'
+    gives 400 2 'edit?db=x&step=watch&edit=7&claim=2&canary=2' --data-binary $'\1m'
 }
 
 @test "a proxy and a node divide an edit among groups; a move or a drop disturbs it" {
@@ -185,6 +185,28 @@ race() {
     must 0 'DROP DATABASE x; CREATE DATABASE x'
     tsm-cluster -H "$(at 0)" place x.m 2
     edit 409 2 'm v=1 1'
+}
+
+@test "a late placement keeps the first writer's group, and a dropped policy takes the canary" {
+    two_groups
+    other 2 'm v=1 1'
+    # This is the edit of "place x.m 1" by a client that has seen no placement.
+    gives 400 0 cluster/map --data-binary $'\x08\4\x3a\1x\x42\1m\x50\1\x68\1'
+    grep 'placed meanwhile' body
+    holds 2 m 1
+
+    local route='edit?db=x&step=watch&edit=7&canary' policy='RETENTION POLICY p ON x'
+    gives 200 2 "$route=1" --data-binary $'\1m'
+    touch dir1/canaries/notes
+    must 1 "CREATE $policy DURATION INF REPLICATION 1"
+    gives 200 2 "$route=2" --data-binary $'\1m'
+    crash 1
+    ask 0 "DROP $policy" || true # The second group cannot confirm it.
+    node 1 --map "$(at 0)"
+    ready 1
+    retry must 1 "CREATE $policy DURATION INF REPLICATION 1"
+    [ "$(ls dir1/canaries)" = notes ]
+    gives 400 1 "$route=2" --data-binary $'\1m'
 }
 
 @test "tsm-edit fits its requests to --max-body-size" {

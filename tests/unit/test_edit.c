@@ -307,8 +307,8 @@ static int run(bool undo, int stop_at, struct tsm_err *err)
     const struct tsm_edit_store store = {w.real.ctx,   ask,  watch,         write_lines,
                                          remove_spans, NULL, w.real.shards, w.real.prepare};
     const struct tsm_edit_options opt = {
-        &tsm_fs_posix, w.file,         "here",       .shared = true,      .memory = w.memory,
-        .jobs = 1,     .now = tsm_now, .tell = tell, .progress = progress};
+        &tsm_fs_posix, w.file,         "here",         .shared = true,      .memory = w.memory,
+        .jobs = 1,     .now = tsm_now, .notify = tell, .progress = progress};
     struct tsm_edit_arguments request = requests[w.edit];
     struct tsm_edit_result result;
     request.on_conflict = w.source_wins ? "source" : "target";
@@ -628,8 +628,8 @@ static void sparse_rows_are_read_without_empty_columns(void **state)
     begin();
     MUST(w.real.write(w.real.ctx, part.rp, tsm_buf_view(&lines), &err));
     MUST(tsm_edit_reader_open(&reader, &w.real, "db", NULL, &err));
-    MUST(tsm_edit_ask(&reader, TSM_STR("SELECT *::field FROM s GROUP BY *"), count_cells, &cells,
-                      &err));
+    MUST(tsm_edit_query(&reader, TSM_STR("SELECT *::field FROM s GROUP BY *"), count_cells, &cells,
+                        &err));
     assert_in_range(cells / 2 / SPARSE_ROWS, 3, WIDTH / 10);
     MUST(tsm_edit_scan(&reader, part, &(struct tsm_edit_scan){want_second, count_values, &found},
                        &err));

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "cluster/state/watches.h"
 #include "meta/portion.h"
+#include "meta/meta_map.h"
 #include "query/change/removal.h"
 #include "base/banned.h"
 
@@ -35,7 +36,7 @@ static int end(void **state)
 /* Frees the entry. */
 static bool passes(struct leader *l, uint8_t *p, const size_t *len)
 {
-    tsm_watches_judge(&l->watches, l->term, p, *len);
+    tsm_watches_check(&l->watches, l->term, p, *len);
     bool does = tsm_entry_guard(p, *len) != TSM_GUARD_VOID;
     tsm_free(p);
     return does;
@@ -194,15 +195,15 @@ static void deletes_drops_and_moves_end_a_watch(void **state)
 
 static void a_claim_bars_other_edits_and_those_that_were_reading(void **state)
 {
-    const struct tsm_edit_claim first = {7, .bars = TSM_BARS_EDITS},
-                                reader = {8, .bars = TSM_BARS_NOTHING};
+    const struct tsm_edit_claim first = {7, .blocks = TSM_BLOCKS_EDITS},
+                                reader = {8, .blocks = TSM_BLOCKS_NOTHING};
     const struct tsm_change deletion = {.database = TSM_STR("db"),
                                         .text = TSM_STR("DELETE FROM m")};
     const struct tsm_str m = TSM_STR("m");
     struct leader *l = *state;
     assert_true(begins(l, 0, 1, reader, m));
     assert_true(begins(l, 0, 2, first, m));
-    assert_false(begins(l, 1, 3, (struct tsm_edit_claim){8, .bars = TSM_BARS_EDITS}, m));
+    assert_false(begins(l, 1, 3, (struct tsm_edit_claim){8, .blocks = TSM_BLOCKS_EDITS}, m));
     assert_true(writes(l, 2, "m v=1 1"));
     assert_true(changes(l, deletion));
     assert_false(begins(l, 0, 4, (struct tsm_edit_claim){0}, m));
@@ -213,9 +214,36 @@ static void a_claim_bars_other_edits_and_those_that_were_reading(void **state)
     watch(l, 0, 8);
 }
 
+static bool places(struct leader *l, enum tsm_map_edit_kind kind, uint64_t id, struct tsm_str m)
+{
+    const struct tsm_map_edit e = {
+        .kind = kind, .node = id, .database = TSM_STR("db"), .measurements = {&m, 1, 1}};
+    struct tsm_buf b = {0};
+    tsm_map_edit_encode(&e, &b);
+    bool does = changes(l, (struct tsm_change){.map = tsm_buf_view(&b)});
+    tsm_buf_release(&b);
+    return does;
+}
+
+static void a_conditional_set_loses_to_a_first_writer(void **state)
+{
+    const struct tsm_str m = TSM_STR("m");
+    struct leader *l = *state;
+    watch(l, 0, 1);
+    assert_true(places(l, TSM_MAP_PLACE, 0, TSM_STR("other")));
+    assert_true(places(l, TSM_MAP_SET, 1, m));
+    watch(l, 1, 2);
+    assert_true(places(l, TSM_MAP_PLACE, 0, m));
+    assert_false(places(l, TSM_MAP_SET, 2, m));
+    watch(l, 2, 3);
+    l->term++;
+    assert_false(places(l, TSM_MAP_SET, 3, m));
+    assert_true(places(l, TSM_MAP_SET, 0, m));
+}
+
 static void a_claim_outlasts_its_term_but_not_a_snapshot(void **state)
 {
-    const struct tsm_edit_claim claim = {7, .bars = TSM_BARS_EDITS_AND_DELETES};
+    const struct tsm_edit_claim claim = {7, .blocks = TSM_BLOCKS_EDITS_AND_DELETES};
     const struct tsm_change deletion = {.database = TSM_STR("db"),
                                         .text = TSM_STR("DELETE FROM m")};
     struct leader *l = *state;
@@ -237,6 +265,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_claim_outlasts_its_term_but_not_a_snapshot, begin, end),
+        cmocka_unit_test_setup_teardown(a_conditional_set_loses_to_a_first_writer, begin, end),
         cmocka_unit_test_setup_teardown(a_claim_bars_other_edits_and_those_that_were_reading, begin,
                                         end),
         cmocka_unit_test_setup_teardown(only_the_same_series_and_times_disturb, begin, end),

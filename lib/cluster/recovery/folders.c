@@ -114,7 +114,7 @@ static bool only_adds(const struct tsm_change *change)
     return adds;
 }
 
-static void look_at_entry(void *ctx, const struct tsm_raft_log_entry *e)
+static void classify_entry(void *ctx, const struct tsm_raft_log_entry *e)
 {
     struct comparison *c = ctx;
     struct tsm_raft_entry entry;
@@ -144,7 +144,7 @@ static int read_entries(struct comparison *c, struct tsm_err *err)
     else
         c->alone = !tsm_raft_has_peers(opt.fs, c->raft);
     if (rc == TSM_OK && c->alone)
-        rc = tsm_raft_salvage_entries(&log, look_at_entry, c, err);
+        rc = tsm_raft_salvage_entries(&log, classify_entry, c, err);
     tsm_buf_release(&group.others);
     tsm_raft_salvage_close(&log);
     return rc;
@@ -158,7 +158,7 @@ int tsm_folders_check_complete(const struct tsm_fs *fs, const char *dir, struct 
     struct comparison c = {0};
     int rc = TSM_OK;
     if (tsm_raft_has_peers(fs, raft) && (rc = tsm_raft_salvage_open(&opt, &log, err)) == TSM_OK)
-        rc = tsm_raft_salvage_entries(&log, look_at_entry, &c, err);
+        rc = tsm_raft_salvage_entries(&log, classify_entry, &c, err);
     tsm_raft_salvage_close(&log);
     tsm_free(raft);
     if (rc != TSM_OK || !c.has_work)
@@ -239,7 +239,8 @@ static bool is_outdated(const struct comparison *c)
 }
 
 /* After a power cut the mark may lag behind the stamp. But then there is only one stamp, and a
- * single node that has stopped cleanly has a snapshot that covers it. Each start syncs the mark, so it cannot lag after a run that kept no stamp either. */
+ * single node that has stopped cleanly has a snapshot that covers it. Each start syncs the mark,
+ * so it cannot lag after a run that kept no stamp either. */
 static int check_overwritten(const struct comparison *c, struct tsm_err *err)
 {
     const struct tsm_fs *fs = c->f->fs;
@@ -468,8 +469,8 @@ static int decide(struct comparison *c, struct tsm_err *err)
                        cause.msg, c->raft);
 }
 
-/* Calls `judge` if the log has a catalog. */
-static int compare(const struct tsm_folders *f, int (*judge)(struct comparison *, struct tsm_err *),
+/* Calls `check` if the log has a catalog. */
+static int compare(const struct tsm_folders *f, int (*check)(struct comparison *, struct tsm_err *),
                    struct tsm_err *err)
 {
     struct comparison c = {.f = f};
@@ -484,7 +485,7 @@ static int compare(const struct tsm_folders *f, int (*judge)(struct comparison *
     if (rc == TSM_ENOTFOUND || rc == TSM_ECORRUPT) /* opening the log reports damage */
         rc = TSM_OK;
     else if (rc == TSM_OK && (rc = check_overwritten(&c, &cause)) == TSM_OK)
-        rc = judge(&c, &cause);
+        rc = check(&c, &cause);
     if (rc != TSM_OK && err)
         *err = cause;
     tsm_meta_release(&c.logged);

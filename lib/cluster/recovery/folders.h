@@ -1,8 +1,8 @@
 /*
- * cluster/recovery/folders.h: whether the folders meta, data and wal still belong to the log in DIR/raft.
+ * cluster/recovery/folders.h: checks that meta, data and wal still belong to the log in DIR/raft.
  *
- * Scripts for InfluxDB replace those three and know nothing of the log. meta.db shows this: it
- * counts its versions, and each start makes a new one.
+ * Scripts for InfluxDB replace those three folders and know nothing of the log. The version counter
+ * of meta.db reveals a replacement, as each start increments it.
  */
 #ifndef TSM_CLUSTER_FOLDERS_H
 #define TSM_CLUSTER_FOLDERS_H
@@ -12,49 +12,50 @@
 struct tsm_folders {
     const struct tsm_fs *fs;
     const char *dir;
-    bool grouped; /* else releases up to 0.4.0 replayed on the newest catalog */
-    bool repairs; /* the caller keeps meta.db, and begins a new log */
-    bool yields;  /* see struct tsm_data_node_options */
-    bool dry_run; /* tsm_folders_reconcile() only judges */
+    bool grouped; /* The node is in a group. Up to 0.4.0, others replayed on the newest catalog. */
+    bool repairs; /* The caller keeps meta.db, and begins a new log. */
+    bool yields;  /* A log that no longer fits the folders may be set aside. */
+    bool dry_run; /* tsm_folders_reconcile() checks, but changes nothing. */
     void (*warn)(void *ctx, const char *message);
     void *ctx;
 };
 
-/* Call this with the lock of the directory, before anything reads meta.db.
+/* Makes the log and the folders agree. Call it with the directory locked, before meta.db is read.
  * - A member with peers gets the catalog of its log.
  * - Otherwise, after a clean stop, the log gets the catalog of the folders. If they were replaced,
- *   the former catalog goes to DIR/raft/replaced-N. The inventory comes and goes with meta.
- * - So it does after a kill, if it is a single node's log of an older release, or if others have
- *   changed meta.db and the entries only add data.
- * - TSM_ECORRUPT: tsm_folders_conflict(), or they were replaced after a kill, or the log is an
- *   older copy with entries to replay. So it is if a copy was unpacked over the directory.
- *   Nothing has changed.
+ *   the former catalog goes to DIR/raft/replaced-N. The inventory is replaced along with meta.
+ * - The folders also win after a kill, if the log is from a single node of an older release, or if
+ *   other programs have changed meta.db and the entries only add data.
+ * - Returns TSM_ECORRUPT, and changes nothing, if tsm_folders_conflict() is true, the folders were
+ *   replaced after a kill, or the log is an older copy with entries to replay.
  * - With `yields`, a log that no longer fits after a kill goes to DIR/set-aside-N instead, unless
  *   meta may be on a disk that is not mounted. */
 int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err);
-/* Whether others have changed meta.db after a kill, and the log has statements that might undo
- * their work; or a copy was unpacked over the directory. Changes nothing. */
+/* Returns true if a copy was unpacked over the directory, or if other programs changed meta.db
+ * after a kill and the log has statements that might undo their work. Changes nothing. */
 bool tsm_folders_conflict(const struct tsm_folders *f, struct tsm_err *cause);
-/* After a flush. TSM_EUNFLUSHED: a member's log has points or statements that are not in its files,
- * as only its group can tell whether they are committed. */
+/* Returns TSM_EUNFLUSHED if, after a flush, a member's log still has points or statements that its
+ * files lack. Only the member's group can decide whether those entries are committed. */
 int tsm_folders_check_complete(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 /* Makes meta.db the catalog on which the log is replayed. */
 int tsm_folders_adopt(const struct tsm_folders *f, struct tsm_err *err);
-/* Appends that catalog of a log without a snapshot. False: it is meta.db as it is. */
+/* Appends the catalog on which a log without a snapshot is replayed. Returns false if the current
+ * meta.db is that catalog. */
 bool tsm_folders_first_catalog(const struct tsm_folders *f, struct tsm_buf *out);
 
-/* Writes DIR/raft/started, before any entry behind the snapshot at `index` is applied. That the
- * disk does not take it is an error only if the log has no other catalog. */
+/* Writes DIR/raft/started. Call it before applying any entry after the snapshot at `index`. A
+ * failed write is an error only if the log has no other catalog. */
 int tsm_folders_note_start(const struct tsm_fs *fs, const char *dir, struct tsm_engine *e,
                            uint64_t index, struct tsm_err *err);
-/* That index. Other programs may have changed the files after the entries up to it, so these must
- * never be applied again. False: it is not known. */
+/* Reads the snapshot index of the last start, or returns false if it is unknown. Entries up to that
+ * index must never be applied again, as other programs may have changed the files since. */
 bool tsm_folders_started_at(const struct tsm_fs *fs, const char *dir, uint64_t *index);
-/* Tells DIR/meta of a snapshot that is durable. */
+/* Records the index of a durable snapshot in DIR/meta. */
 void tsm_folders_note_snapshot(const struct tsm_fs *fs, const char *dir, uint64_t index);
 
-/* Without peers: warns of the files of the last snapshot that have gone together with their entries
- * in the inventory, and lists them there again. shard 0: all. Returns their number. */
+/* On a node without peers, finds files of the last snapshot that have vanished along with their
+ * inventory entries, warns, and lists them again. Returns their number. Shard 0 means all
+ * shards. */
 size_t tsm_folders_recall(const struct tsm_folders *f, uint64_t shard, bool dry_run);
 
 #endif

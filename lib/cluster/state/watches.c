@@ -9,9 +9,10 @@
 #include "base/map.h"
 #include "base/names.h"
 #include "influxql/parser.h"
+#include "meta/meta_map.h"
 #include "meta/portion.h"
 #include "query/change/removal.h"
-#include "query/change/seal.h"
+#include "query/change/canary.h"
 #include "base/banned.h"
 
 enum { SERIES = 8192, PROBES = 8, RANGES = 4 };
@@ -28,8 +29,9 @@ struct tsm_series_watch {
     uint64_t id, number; /* of the last request */
     int64_t used;        /* monotonic */
     struct tsm_edit_claim claim;
-    bool spoilt;    /* it admits nothing, but its claim holds */
-    bool overtaken; /* another edit has claimed one of its measurements */
+    bool invalidated; /* it admits nothing, but its claim holds */
+    bool overtaken;   /* another edit has claimed one of its measurements */
+    bool placed;      /* A map edit has named one of the measurements. */
     struct tsm_str database;
     struct tsm_name_set measurements;
     struct tsm_arena arena;
@@ -193,12 +195,12 @@ uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_edit_claim cla
     tsm_pack_number(&body, ends);
     tsm_pack_number(&body, id);
     tsm_pack_number(&body, claim.edit);
-    tsm_pack_number(&body, claim.bars);
+    tsm_pack_number(&body, claim.blocks);
     tsm_pack_text(&body, database);
     for (size_t i = 0; i < n; i++)
         tsm_pack_text(&body, measurements[i]);
-    if (claim.seal) /* release 0.5.0 takes this for an incomplete name, and ignores it */
-        tsm_pack_number(&body, claim.seal);
+    if (claim.canary) /* release 0.5.0 takes this for an incomplete name, and ignores it */
+        tsm_pack_number(&body, claim.canary);
     uint8_t *p = tsm_entry_body(TSM_ENTRY_WATCH, tsm_buf_view(&body), len);
     tsm_buf_release(&body);
     return p;
@@ -217,35 +219,36 @@ static struct tsm_series_watch *read_watch(struct tsm_str body, uint64_t *ends)
 {
     struct tsm_unpacker u = tsm_portion_bytes(body);
     struct tsm_str name;
-    uint64_t id, edit, bars, seal;
+    uint64_t id, edit, blocks, canary;
     if (!tsm_unpack_number(&u, UINT64_MAX, ends) || !tsm_unpack_number(&u, UINT64_MAX, &id) ||
         !tsm_unpack_number(&u, UINT64_MAX, &edit) ||
-        !tsm_unpack_number(&u, TSM_BARS_EDITS_AND_DELETES, &bars) || !tsm_unpack_text(&u, &name))
+        !tsm_unpack_number(&u, TSM_BLOCKS_EDITS_AND_DELETES, &blocks) ||
+        !tsm_unpack_text(&u, &name))
         return NULL;
     struct tsm_series_watch *w = tsm_calloc(1, sizeof *w);
     w->id = id;
-    w->claim = (struct tsm_edit_claim){edit, (enum tsm_edit_bars)bars, TSM_SEAL_NONE};
+    w->claim = (struct tsm_edit_claim){edit, (enum tsm_edit_blocks)blocks, TSM_CANARY_NONE};
     w->used = tsm_monotonic();
     w->database = tsm_arena_str(&w->arena, name);
     struct tsm_unpacker rest = u;
     for (; tsm_unpack_text(&u, &name); rest = u)
         tsm_name_set_add(&w->measurements, tsm_arena_str(&w->arena, name), 0);
-    if (tsm_unpack_number(&rest, TSM_SEAL_REMOVE, &seal))
-        w->claim.seal = (enum tsm_seal_step)seal;
+    if (tsm_unpack_number(&rest, TSM_CANARY_REMOVE, &canary))
+        w->claim.canary = (enum tsm_canary_step)canary;
     return w;
 }
 
-bool tsm_watches_seal(const struct tsm_fs *fs, const char *dir, struct tsm_str body)
+bool tsm_watches_apply_canary(const struct tsm_fs *fs, const char *dir, struct tsm_str body)
 {
     uint64_t ends;
     struct tsm_series_watch *w = read_watch(body, &ends);
     if (!w)
         return false;
-    bool sets = w->claim.seal == TSM_SEAL_SET && w->measurements.n;
-    struct tsm_err harmless; /* the edit's check reports a missing seal */
-    if (sets || w->claim.seal == TSM_SEAL_REMOVE)
-        (void)tsm_seal_apply(fs, dir, w->claim, w->database,
-                             sets ? w->measurements.items[0].s : TSM_STR(""), &harmless);
+    bool sets = w->claim.canary == TSM_CANARY_SET && w->measurements.n;
+    struct tsm_err harmless; /* the edit's check reports a missing canary */
+    if (sets || w->claim.canary == TSM_CANARY_REMOVE)
+        (void)tsm_canary_apply(fs, dir, w->claim, w->database,
+                               sets ? w->measurements.items[0].s : TSM_STR(""), &harmless);
     free_watch(w);
     return sets;
 }
@@ -263,9 +266,9 @@ static bool may_begin(const struct tsm_watches *ws, const struct tsm_series_watc
 {
     for (size_t i = 0; i < ws->n; i++) {
         const struct tsm_series_watch *old = ws->all[i];
-        bool bars = succeeds(w, ends, old) ? old->id == ends && old->overtaken && !w->claim.bars
-                                           : old->claim.bars != TSM_BARS_NOTHING;
-        if (bars && share_measurement(old, w))
+        bool blocks = succeeds(w, ends, old) ? old->id == ends && old->overtaken && !w->claim.blocks
+                                             : old->claim.blocks != TSM_BLOCKS_NOTHING;
+        if (blocks && share_measurement(old, w))
             return false;
     }
     return true;
@@ -279,8 +282,8 @@ static void add_watch(struct tsm_watches *ws, struct tsm_series_watch *w)
         struct tsm_series_watch *old = ws->all[i];
         oldest = old->used < ws->all[oldest]->used ? i : oldest;
         if (share_measurement(old, w)) {
-            old->spoilt = true;
-            old->overtaken |= w->claim.bars != TSM_BARS_NOTHING;
+            old->invalidated = true;
+            old->overtaken |= w->claim.blocks != TSM_BLOCKS_NOTHING;
         }
     }
     if (ws->n == TSM_WATCHES_MOST)
@@ -305,21 +308,43 @@ static bool admit_watch(struct tsm_watches *ws, struct tsm_str body)
     return passes;
 }
 
+/* A conditional Set has the id of its watch in `node`, and passes unless another edit of the
+ * map has named its measurement since. */
+static bool admit_map_edit(struct tsm_watches *ws, struct tsm_str bytes)
+{
+    struct tsm_arena a = {0};
+    struct tsm_map_edit e;
+    bool valid = tsm_map_edit_decode(bytes, &a, &e, NULL) == TSM_OK;
+    bool passes = !valid || e.kind != TSM_MAP_SET || !e.node;
+    for (size_t i = 0; valid && i < ws->n; i++) {
+        struct tsm_series_watch *w = ws->all[i];
+        passes |= w->id == e.node && !w->placed;
+        for (size_t k = 0; k < e.measurements.n && tsm_str_eq(e.database, w->database); k++)
+            w->placed |= tsm_name_set_find(&w->measurements, e.measurements.items[k], 0) !=
+                         SIZE_MAX;
+    }
+    tsm_arena_release(&a);
+    return passes;
+}
+
 /* A claim outlives deletes and expiry, but not a move or the drop of a database or policy. */
 static bool admit_change(struct tsm_watches *ws, const struct tsm_change *c)
 {
+    if (c->map.n)
+        return admit_map_edit(ws, c->map);
     struct tsm_ast ast = {0};
-    bool one = c->text.n && tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1;
+    bool one = ws->n && c->text.n && tsm_parse_query(c->text, &ast, NULL) == TSM_OK &&
+               ast.nstatements == 1;
     const struct tsm_statement *st = one ? ast.statements : NULL;
     bool deletes = st && !c->portion.n && tsm_statement_deletes(st), passes = true;
     for (size_t i = 0; deletes && passes && i < ws->n; i++)
-        passes = ws->all[i]->claim.bars != TSM_BARS_EDITS_AND_DELETES ||
+        passes = ws->all[i]->claim.blocks != TSM_BLOCKS_EDITS_AND_DELETES ||
                  !may_reach(ws->all[i], c, st);
     for (size_t i = ws->n; passes && i--;) {
         if (!may_reach(ws->all[i], c, st))
             continue;
         if (deletes || (st && st->kind == TSM_STATEMENT_DROP_SHARD && !c->portion.n))
-            ws->all[i]->spoilt = true;
+            ws->all[i]->invalidated = true;
         else
             end_watch(ws, i);
     }
@@ -335,7 +360,7 @@ static bool admit(struct tsm_watches *ws, const struct tsm_raft_entry *e)
     struct reach r = {0};
     size_t n = 0;
     for (size_t i = 0; i < ws->n; i++) {
-        if (ws->all[i]->spoilt || !tsm_str_eq(ws->all[i]->database, database))
+        if (ws->all[i]->invalidated || !tsm_str_eq(ws->all[i]->database, database))
             continue;
         if (e->id.watched && ws->all[i]->id == e->id.sender)
             own = ws->all[i];
@@ -358,7 +383,7 @@ static bool admit(struct tsm_watches *ws, const struct tsm_raft_entry *e)
     return passes;
 }
 
-void tsm_watches_judge(struct tsm_watches *ws, uint64_t term, uint8_t *p, size_t len)
+void tsm_watches_check(struct tsm_watches *ws, uint64_t term, uint8_t *p, size_t len)
 {
     enum tsm_entry_guard guard = tsm_entry_guard(p, len);
     struct tsm_raft_entry e;
@@ -367,12 +392,13 @@ void tsm_watches_judge(struct tsm_watches *ws, uint64_t term, uint8_t *p, size_t
     for (size_t i = ws->n; i--;) {
         struct tsm_series_watch *w = ws->all[i];
         bool lost = !term || term != ws->term;
-        w->spoilt |= lost;
-        if ((lost && !w->claim.bars) || tsm_monotonic() - w->used > TSM_WATCH_IDLE)
+        w->invalidated |= lost;
+        if ((lost && !w->claim.blocks) || tsm_monotonic() - w->used > TSM_WATCH_IDLE)
             end_watch(ws, i);
     }
     ws->term = term;
-    if ((!ws->n && guard == TSM_GUARD_NONE && !tsm_entry_is_watch(p, len)) ||
+    bool is_change = len > 1 && p[1] == TSM_ENTRY_CHANGE;
+    if ((!ws->n && guard == TSM_GUARD_NONE && !is_change && !tsm_entry_is_watch(p, len)) ||
         guard == TSM_GUARD_VOID || tsm_entry_decode(p, len, &e, NULL) != TSM_OK)
         return;
     bool exact = e.kind == TSM_ENTRY_BATCH || (e.change.spans.n && !e.change.portion.n);

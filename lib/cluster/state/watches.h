@@ -1,13 +1,13 @@
 /*
- * cluster/state/watches.h: what others have changed since an edit began to read.
+ * cluster/state/watches.h: detects what other clients have changed since an edit began to read.
  *
- * Only the leader has watches, in memory and for one term. It shows them each entry before that
- * enters the log. It makes an entry of an edit void if the watch is missing, has had that number,
- * or has seen another entry for the same series and times. So the verdict is in the log, and
- * neither followers nor replays need a watch. One thread uses them.
+ * The leader keeps watches in memory for one term, and checks each entry against them before it
+ * enters the log. An edit's entry is made void if its watch is missing, has already seen its
+ * sequence number, or has seen another entry for the same series and times. The decision is thus in
+ * the log, and neither followers nor replays need a watch. Only one thread uses the watches.
  *
- * A watch with a claim makes the watches of other edits void, and maybe deletes.
- * Followers note the claims as they enter their log, so a claim outlasts its term.
+ * A watch with a claim makes the watches of other edits void, and optionally deletes. Followers
+ * record claims as they enter their log, so a claim outlasts its term.
  */
 #ifndef TSM_CLUSTER_WATCHES_H
 #define TSM_CLUSTER_WATCHES_H
@@ -19,26 +19,27 @@
 #include "query/change/claim.h"
 #include "sys/fs.h"
 
-enum { TSM_WATCHES_MOST = 32 };         /* then the one that was idle longest ends */
-#define TSM_WATCH_IDLE (1800 * TSM_SEC) /* then a watch ends */
+enum { TSM_WATCHES_MOST = 32 };         /* One more watch evicts the least recently used. */
+#define TSM_WATCH_IDLE (1800 * TSM_SEC) /* A watch ends when it is unused for this long. */
 
-struct tsm_watches { /* zeroed: there are none */
+struct tsm_watches { /* A zeroed struct has no watches. */
     uint64_t term;
     struct tsm_series_watch *all[TSM_WATCHES_MOST];
     size_t n;
-    atomic_bool skipped; /* by any thread: a snapshot has replaced entries, which may end claims */
+    /* Any thread sets this when a snapshot replaces entries. All watches then end. */
+    atomic_bool skipped;
 };
 
-/* An entry that ends the watch `ends` and those of claim.edit. If n is not 0 it begins the watch
- * `id`. It must be proposed only once, or a lost watch could begin again without its marks. */
+/* Encodes an entry that ends the watch `ends` and those of claim.edit, and begins the watch `id`
+ * unless n is 0. Propose it only once, or a lost watch could begin again without its history. */
 uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_edit_claim claim,
                            struct tsm_str database, const struct tsm_str *measurements, size_t n,
                            size_t *len);
-/* The next entry of the log, with its final time. Any bytes may be given. term is 0 on a
- * follower, which changes no entry. */
-void tsm_watches_judge(struct tsm_watches *ws, uint64_t term, uint8_t *p, size_t len);
-/* Sets or removes the seal that a committed watch entry names. Returns whether it sets one. */
-bool tsm_watches_seal(const struct tsm_fs *fs, const char *dir, struct tsm_str body);
+/* Checks the next log entry, which has its final time, and makes it void on a conflict. The bytes
+ * may be malformed. A follower passes term 0, and changes no entry. */
+void tsm_watches_check(struct tsm_watches *ws, uint64_t term, uint8_t *p, size_t len);
+/* Sets or removes the canary that a committed watch entry names. Returns true if it sets one. */
+bool tsm_watches_apply_canary(const struct tsm_fs *fs, const char *dir, struct tsm_str body);
 void tsm_watches_release(struct tsm_watches *ws);
 
 #endif

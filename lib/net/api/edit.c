@@ -37,15 +37,15 @@ static int read_claim(const struct tsm_request *r, struct tsm_edit_claim *c, str
 {
     struct tsm_str edit = tsm_parameter(&r->url, TSM_STR("edit"));
     struct tsm_str claim = tsm_parameter(&r->url, TSM_STR("claim"));
-    struct tsm_str seal = tsm_parameter(&r->url, TSM_STR("seal"));
-    uint64_t bars = TSM_BARS_NOTHING, step = TSM_SEAL_NONE;
-    if ((edit.n && !tsm_parse_uint(edit, &c->edit)) || (claim.n && !tsm_parse_uint(claim, &bars)) ||
-        bars > TSM_BARS_EDITS_AND_DELETES)
+    struct tsm_str canary = tsm_parameter(&r->url, TSM_STR("canary"));
+    uint64_t blocks = TSM_BLOCKS_NOTHING, step = TSM_CANARY_NONE;
+    if ((edit.n && !tsm_parse_uint(edit, &c->edit)) ||
+        (claim.n && !tsm_parse_uint(claim, &blocks)) || blocks > TSM_BLOCKS_EDITS_AND_DELETES)
         return tsm_err_set(err, TSM_EQUERY, "edit must be a number, and claim 0, 1 or 2");
-    if (seal.n && (!tsm_parse_uint(seal, &step) || step > TSM_SEAL_REMOVE))
-        return tsm_err_set(err, TSM_EQUERY, "seal must be 0, 1, 2 or 3");
-    c->seal = (enum tsm_seal_step)step;
-    c->bars = (enum tsm_edit_bars)bars;
+    if (canary.n && (!tsm_parse_uint(canary, &step) || step > TSM_CANARY_REMOVE))
+        return tsm_err_set(err, TSM_EQUERY, "canary must be 0, 1, 2 or 3");
+    c->canary = (enum tsm_canary_step)step;
+    c->blocks = (enum tsm_edit_blocks)blocks;
     return TSM_OK;
 }
 

@@ -1,18 +1,18 @@
-/* query/change/claim.h: what an edit keeps away from the measurements that it watches. */
+/* query/change/claim.h: the operations that an edit blocks on the measurements that it watches. */
 #ifndef TSM_QUERY_CLAIM_H
 #define TSM_QUERY_CLAIM_H
 
 #include <stdint.h>
 
-/* The numbers go into requests and log entries. */
-enum tsm_edit_bars { TSM_BARS_NOTHING, TSM_BARS_EDITS, TSM_BARS_EDITS_AND_DELETES };
-/* What a watch does with the seal of its edit (query/change/seal.h). */
-enum tsm_seal_step { TSM_SEAL_NONE, TSM_SEAL_SET, TSM_SEAL_CHECK, TSM_SEAL_REMOVE };
+/* The numbers of both enums appear in requests and log entries, so they must not change. */
+enum tsm_edit_blocks { TSM_BLOCKS_NOTHING, TSM_BLOCKS_EDITS, TSM_BLOCKS_EDITS_AND_DELETES };
+/* What a watch does with the canary of its edit (query/change/canary.h). */
+enum tsm_canary_step { TSM_CANARY_NONE, TSM_CANARY_SET, TSM_CANARY_CHECK, TSM_CANARY_REMOVE };
 
 struct tsm_edit_claim {
-    uint64_t edit; /* the same for all runs of an edit and of its undo; 0: unknown */
-    enum tsm_edit_bars bars;
-    enum tsm_seal_step seal;
+    uint64_t edit; /* the id shared by all runs of an edit and of its undo; 0 if unknown */
+    enum tsm_edit_blocks blocks;
+    enum tsm_canary_step canary;
 };
 
 #endif

@@ -14,7 +14,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "query/change/change_place.h"
-#include "query/change/seal.h"
+#include "query/change/canary.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/data_lock.h"
 #include "store/disk/folder_names.h"
@@ -276,7 +276,7 @@ static int directory_change(void *ctx, const struct tsm_change *c, struct tsm_er
     if (rc == TSM_OK)
         rc = tsm_membership_check(d->opt.fs, d->opt.dir, err);
     if (rc == TSM_OK)
-        rc = tsm_seals_break(d->opt.fs, d->opt.dir, c, allow_delete, d, err);
+        rc = tsm_canaries_remove(d->opt.fs, d->opt.dir, c, allow_delete, d, err);
     if (rc == TSM_OK)
         rc = tsm_change_carry_out(&d->place, c, err);
     if (d->locked)

@@ -9,18 +9,18 @@
 
 /* The columns of SHOW SHARDS. */
 enum { TSM_SHARDS_ID, TSM_SHARDS_DB, TSM_SHARDS_RP, TSM_SHARDS_START = 4, TSM_SHARDS_END };
-/* The text of a cell, or an empty one for another type. */
+/* Returns the string in a cell, or an empty string if the column has another type. */
 struct tsm_str tsm_forecast_text(const struct tsm_cells *column, size_t row);
 
-/* Whether the statement drops a database, policy or shard, or sets a finite retention. */
+/* Returns true if the statement drops a database, policy or shard, or sets a finite retention. */
 bool tsm_forecast_applies(const struct tsm_statement *st);
-/* Whether the statement removes the shard of this row, or lets it expire earlier. *when is `now`
- * or later. */
+/* Returns true if the statement removes the shard of this row, or lets it expire earlier. *when is
+ * set to the time of the removal, which is `now` or later. */
 bool tsm_forecast_shard(const struct tsm_statement *st, int64_t now,
                         const struct tsm_series_head *head, const struct tsm_cells *columns,
                         size_t row, int64_t *when);
 
-/* The totals of a shorter retention. The caller sets `st` and `now`. */
+/* Counts the shards that a shorter retention expires. The caller sets `st` and `now`. */
 struct tsm_forecast {
     const struct tsm_statement *st;
     int64_t now;
@@ -28,7 +28,7 @@ struct tsm_forecast {
     int64_t end, next; /* the end of the last shard that is due; the first expiry of the others */
 };
 tsm_row_fn tsm_forecast_add;
-/* Appends the warning, unless no shard is affected. */
+/* Appends a warning about the shards that will expire, if there are any. */
 void tsm_forecast_print(struct tsm_buf *out, const struct tsm_forecast *f);
 
 #endif

@@ -47,7 +47,8 @@ static bool are_one_file(const struct tsm_fs *fs, const char *raft, const struct
     return true;
 }
 
-static size_t visit(const struct tsm_fs *fs, const char *dir, uint64_t *index, enum action action)
+static size_t scan_stamps(const struct tsm_fs *fs, const char *dir, uint64_t *index,
+                          enum action action)
 {
     struct tsm_arena a = {0};
     struct tsm_names l = {0};
@@ -80,18 +81,18 @@ static size_t visit(const struct tsm_fs *fs, const char *dir, uint64_t *index, e
 
 void tsm_reached_advance(const struct tsm_fs *fs, const char *dir, uint64_t index)
 {
-    (void)visit(fs, dir, &index, ADVANCE);
+    (void)scan_stamps(fs, dir, &index, ADVANCE);
 }
 
 void tsm_reached_count_edit(const struct tsm_fs *fs, const char *dir)
 {
     struct tsm_arena a = {0};
     if (tsm_fs_exists(fs, tsm_arena_printf(&a, "%s/raft/flushed", dir)))
-        (void)visit(fs, dir, &(uint64_t){0}, COUNT_EDIT);
+        (void)scan_stamps(fs, dir, &(uint64_t){0}, COUNT_EDIT);
     tsm_arena_release(&a);
 }
 
 size_t tsm_reached_find(const struct tsm_fs *fs, const char *dir, uint64_t *index)
 {
-    return visit(fs, dir, index, FIND);
+    return scan_stamps(fs, dir, index, FIND);
 }

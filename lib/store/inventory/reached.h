@@ -10,12 +10,12 @@
 
 #include "sys/fs.h"
 
-/* Creates the stamp, or raises its index. One thread at a time may call. A failure is ignored:
- * a full disk must not stop a DROP, and an old stamp raises no alarm. */
+/* Creates the stamp, or raises its index. Only one thread at a time may call. A failure is ignored:
+ * a full disk must not stop a DROP, and an outdated stamp causes no refusal. */
 void tsm_reached_advance(const struct tsm_fs *fs, const char *dir, uint64_t index);
-/* Counts an edit if the daemon has stopped cleanly and left a stamp. Any thread may call. */
+/* Increments EDITS if the daemon has stopped cleanly and left a stamp. Any thread may call. */
 void tsm_reached_count_edit(const struct tsm_fs *fs, const char *dir);
-/* Returns the number of stamps, and raises *index to the highest. */
+/* Returns the number of stamps, and raises *index to the highest INDEX among them. */
 size_t tsm_reached_find(const struct tsm_fs *fs, const char *dir, uint64_t *index);
 
 #endif

@@ -151,7 +151,7 @@ class Run:
         self.edit = self.subject.limited((kind or rng.choice(KINDS))(self.subject))
         self.file, self.before = w.machine.path("saved"), dict(w.model.points)
         self.effect, self.undoes = self.edit.apply, False
-        self.only_place = None
+        self.only_place, self.ignores_deletes = None, False
 
     def decide(self):
         """Chooses who wins. Returns whether the edit changes something then."""
@@ -178,6 +178,7 @@ class Run:
     def command(self):
         words = ("--save", self.file, *self.edit.arguments())
         words += ("--again",) if "set-field" in words else ()  # a run may draw it twice
+        words += ("--ignore-deletes",) if self.ignores_deletes else ()
         words = ("undo", self.file) if self.undoes else words
         return "tsm-edit", *self.place(), *words
 
@@ -220,12 +221,16 @@ class Run:
             self.w.machine.finish(process, (-signal.SIGKILL,))
         return process
 
-    def go_on(self, process, moved=False):
-        """It may give up, and is then started again. After a move, convert needs an option."""
+    def expect_stop(self, process, loses_canary):
+        """A move or an installed snapshot takes the canary, and convert then needs an option."""
+        self.ignores_deletes = loses_canary and self.edit.words[0] == "convert" and not self.undoes
+        process.ok = (0, 1, 75) if self.ignores_deletes else (0, 75)
+
+    def go_on(self, process):
+        """It may give up, and is then started again."""
         self.w.machine.release(process)
-        stops = moved and self.edit.words[0] == "convert" and not self.undoes
-        if self.w.machine.finish(process, (0, 1, 75) if stops else (0, 75)).returncode:
-            self.w.machine.run(*self.command(), *(["--ignore-deletes"] if stops else []))
+        if self.w.machine.finish(process, process.ok).returncode:
+            self.w.machine.run(*self.command())
 
 
 def edit_or_undo(w, rng, one_place=False):
@@ -348,7 +353,7 @@ def kill_server_in_edit(w, rng):
         group.leader.stop(signal.SIGKILL)
         group.leader.start()
         w.site.settle()
-        process.ok = 0, 75
+        run.expect_stop(process, loses_canary=len(group.nodes) > 1)
         if w.machine.paused(process):
             run.go_on(process)
     run.finish()
@@ -366,7 +371,8 @@ def move_during_edit(w, rng):
         group = rng.choice(w.site.groups)
         for name in sorted(names & set(map(cluster_moves.measurement, held(w, group)))):
             w.site.order("move", name, w.site.other(group).number)
-        run.go_on(process, moved=True)
+        run.expect_stop(process, loses_canary=True)
+        run.go_on(process)
     w.model.points = run.effect(w.model.points)
     return process
 
