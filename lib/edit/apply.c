@@ -453,14 +453,31 @@ static bool is_blind(const struct step *s)
            s->e->command.verb == TSM_EDIT_CONVERT;
 }
 
+/* A directory is locked during a run. So it needs the canary only if values are missing in the
+ * shard that an earlier run has begun; find_holes() sees all other deletes. */
+static int check_missing(const struct step *s, struct tsm_err *err)
+{
+    if (!s->e->guarded || s->e->opt->shared || !s->begun || s->action != REMOVE)
+        return TSM_OK;
+    for (size_t k = 0; k < s->chunk.fields.n; k++) {
+        const struct tsm_edit_run *r = &s->chunk.columns[k]->side[TSM_BEFORE];
+        for (size_t i = 0; i < r->n; i++)
+            if (!(r->marks[i] & (SAME | OTHER)))
+                return tsm_edit_watch_canary(s->e, TSM_CANARY_CHECK, err);
+    }
+    return TSM_OK;
+}
+
 static int act(struct step *s, struct tsm_err *err)
 {
     uint64_t least = UINT64_MAX;
-    enum tsm_canary_step canary = s->e->guarded ? TSM_CANARY_CHECK : TSM_CANARY_NONE;
+    enum tsm_canary_step canary = s->e->guarded && s->e->opt->shared ? TSM_CANARY_CHECK
+                                                                     : TSM_CANARY_NONE;
     int rc = TSM_EDIT_DISTURBED;
     for (int tries = 0; rc == TSM_EDIT_DISTURBED && tries < TRIES; tries++) {
         if ((rc = tsm_edit_watch_canary(s->e, canary, err)) != TSM_OK ||
-            (rc = plan(s, least == UINT64_MAX, err)) != TSM_OK || !s->due)
+            (rc = plan(s, least == UINT64_MAX, err)) != TSM_OK ||
+            (rc = check_missing(s, err)) != TSM_OK || !s->due)
             continue;
         if (least == UINT64_MAX && is_blind(s))
             s->e->result->blind += s->due;

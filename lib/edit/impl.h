@@ -17,7 +17,7 @@ struct tsm_editor {
     int64_t start;      /* the time of the first run: the command's now(), and its claim's id */
     bool alone;         /* No other client can have changed the database since it was read. */
     bool rejected;      /* The database has permanently rejected a change. */
-    bool guarded;       /* Each change first checks the canary (query/change/canary.h). */
+    bool guarded;       /* This convert is guarded by a canary (query/change/canary.h). */
 };
 
 /* Returns the earliest timestamp that policy p will still accept in `margin` nanoseconds. */
