@@ -1,7 +1,6 @@
 /* backup/snapshot.c: meta.db and the list of files. */
 #include "backup/snapshot.h"
 
-#include "backup/manifest.h"
 #include "base/alloc.h"
 #include "base/pack.h"
 #include "format/tail.h"
@@ -156,6 +155,17 @@ int tsm_snapshot_decode(const uint8_t *p, size_t len, struct tsm_snapshot *s, st
 
 /* ---- files ---- */
 
+static bool is_wanted(struct tsm_str name)
+{
+    static const char *const ends[] = {".tsm", ".tsm" TSM_TAIL_SUFFIX, ".tombstone"};
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
+        struct tsm_str end = tsm_str_of(ends[i]);
+        if (name.n > end.n && memcmp(name.p + name.n - end.n, end.p, end.n) == 0)
+            return true;
+    }
+    return false;
+}
+
 int tsm_snapshot_list_shard(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                             struct tsm_str rp, uint64_t id, struct tsm_snapshot *out,
                             struct tsm_err *err)
@@ -166,8 +176,7 @@ int tsm_snapshot_list_shard(const struct tsm_fs *fs, const char *dir, struct tsm
     struct tsm_snapshot_shard *s = NULL;
     for (size_t i = 0; i < l.entries.n && rc == TSM_OK; i++) {
         struct tsm_str name = tsm_str_of(l.entries.names[i]);
-        enum tsm_file_kind kind = tsm_file_kind(name.p);
-        if (kind == TSM_KIND_OTHER || kind == TSM_KIND_LOG)
+        if (!is_wanted(name))
             continue;
         struct tsm_fs_stat st;
         bool there;
