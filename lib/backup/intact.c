@@ -1,4 +1,4 @@
-/* backup/intact.c: reads every block of a file. */
+/* backup/intact.c: verifies pinned files and pool objects. */
 #include "backup/intact.h"
 
 #include <errno.h>
@@ -6,51 +6,22 @@
 #include <unistd.h>
 
 #include "backup/pin.h"
-#include "format/tsm_reader.h"
+#include "format/file_verify.h"
 #include "base/banned.h"
-
-enum { KEPT_BYTES = 16 << 20 }; /* of blocks that stay in memory after they were read */
-
-static int read_blocks(const struct tsm_reader *r, bool decode, struct tsm_err *err)
-{
-    struct tsm_values values = {0};
-    uint64_t bytes = 0;
-    int rc = TSM_OK;
-    for (size_t i = 0; i < r->nkeys && rc == TSM_OK; i++)
-        for (size_t j = 0, n = tsm_reader_entries(r, i); j < n && rc == TSM_OK; j++) {
-            struct tsm_entry e = tsm_reader_entry(r, i, j);
-            const uint8_t *p;
-            size_t len;
-            rc = decode ? tsm_reader_decode(r, i, &e, &values, err)
-                        : tsm_reader_block(r, &e, &p, &len, err);
-            if ((bytes += e.size) > KEPT_BYTES) {
-                tsm_map_forget(&r->map, 0, e.offset);
-                bytes = 0;
-            }
-        }
-    tsm_values_release(&values);
-    return rc;
-}
 
 /* Closes the map. A log is not parsed: a torn end is normal there. */
 static int parse(const struct tsm_backup_file *f, struct tsm_map_file *map, bool decode,
                  struct tsm_err *err)
 {
-    struct tsm_tombstones deletes = {0};
-    struct tsm_reader *r = NULL;
     enum tsm_file_kind kind = tsm_file_kind(f->name);
-    int rc = TSM_OK;
+    struct tsm_file_check c = {
+        .path = f->path, .map = map, .parts = TSM_VERIFY_ACCESS | TSM_VERIFY_SECTIONS};
     if (kind == TSM_KIND_TOMBSTONE)
-        rc = tsm_tombstones_decode(f->path, map->data, map->size, NULL, &deletes, err);
-    else if (kind != TSM_KIND_LOG)
-        rc = tsm_reader_open_map(f->path, map, &r, err);
-    if (r)
-        rc = tsm_reader_check_sections(r, err);
-    if (r && rc == TSM_OK && kind == TSM_KIND_TSM)
-        rc = read_blocks(r, decode, err);
-    rc = r ? tsm_reader_check(r, rc, err) : tsm_map_check(map, rc, err);
-    tsm_reader_close(r);
-    tsm_tombstones_release(&deletes);
+        c.parts = TSM_VERIFY_TOMBSTONES;
+    else if (kind == TSM_KIND_TSM)
+        c.parts |= decode ? TSM_VERIFY_DECODING : TSM_VERIFY_CHECKSUMS;
+    int rc = kind == TSM_KIND_LOG ? TSM_OK : tsm_file_verify(&c, err);
+    tsm_file_check_release(&c);
     tsm_map_close(map);
     return rc == TSM_OK ? rc : TSM_ECORRUPT;
 }

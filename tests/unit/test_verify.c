@@ -12,10 +12,11 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "cluster/inventory/files_impl.h"
 #include "codec/block.h"
 #include "faulty_fs.h"
 #include "meta/meta_db.h"
-#include "format/tsm_reader.h"
+#include "format/file_verify.h"
 #include "format/tsm_writer.h"
 #include "store/disk/data_dir.h"
 #include "store/inspect/verify.h"
@@ -166,6 +167,49 @@ static void all_damaged_blocks_are_listed(void **state)
     snprintf(start, sizeof start, "%s: offset %d: block of 'c#!~#f'", in_temp("1-1.tsm"),
              (int)second.offset);
     assert_finding(1, TSM_FINDING_FAULT, start, "checksum mismatch");
+}
+
+static void assert_part(const char *path, unsigned parts, enum tsm_file_part part)
+{
+    struct tsm_file_check c = {.fs = &tsm_fs_posix, .path = path, .parts = parts, .all = true};
+    assert_int_not_equal(tsm_file_verify(&c, NULL), TSM_OK);
+    assert_int_equal(c.n, 1);
+    assert_int_equal(c.findings[0].part, part);
+    tsm_file_check_release(&c);
+}
+
+static void a_finding_names_its_part(void **state)
+{
+    (void)state;
+    struct tsm_reader *r;
+    const char *path = in_temp("parts.tsm");
+    assert_part(path, TSM_VERIFY_INDEX, TSM_VERIFY_ACCESS);
+    write_tsm(path, 3, 4, 0);
+    assert_int_equal(tsm_reader_open(&tsm_fs_posix, path, &r, NULL), TSM_OK);
+    flip(path, (long)r->sections[0].offset);
+    tsm_reader_close(r);
+    flip(path, TSM_HEADER_SIZE);
+    assert_int_equal(tsm_file_first_fault(&tsm_fs_posix, path, TSM_VERIFY_INDEX, NULL), TSM_OK);
+    assert_part(path, TSM_VERIFY_STRUCTURE, TSM_VERIFY_SECTIONS);
+    assert_part(path, TSM_VERIFY_CHECKSUMS, TSM_VERIFY_CHECKSUMS);
+    assert_part(path, TSM_VERIFY_DECODING, TSM_VERIFY_DECODING);
+    assert_part(path, TSM_VERIFY_CONTENT, TSM_VERIFY_VALUES);
+    flip(path, -21);
+    assert_part(path, TSM_VERIFY_CONTENT, TSM_VERIFY_INDEX);
+    put_text(path, "this is no tombstone");
+    assert_part(path, TSM_VERIFY_TOMBSTONES, TSM_VERIFY_TOMBSTONES);
+}
+
+static void the_scrub_finds_damage_under_any_name(void **state)
+{
+    (void)state;
+    assert_int_equal(tsm_fs_make_dirs(&tsm_fs_posix, in_temp("db.tombstones"), NULL), TSM_OK);
+    put_text(in_temp("db.tombstones/1-1.tombstone"), "this is no tombstone");
+    const char *path = in_temp("db.tombstones/1-1.tsm");
+    write_tsm(path, 1, 1, 0);
+    assert_int_equal(tsm_files_verify_blocks(&tsm_fs_posix, path, NULL), TSM_OK);
+    flip(path, TSM_HEADER_SIZE);
+    assert_int_equal(tsm_files_verify_blocks(&tsm_fs_posix, path, NULL), TSM_ECORRUPT);
 }
 
 static void damaged_indexes_and_foreign_files_are_listed(void **state)
@@ -418,6 +462,8 @@ int main(void)
         cmocka_unit_test(a_closed_output_stops_the_run),
         cmocka_unit_test(a_failing_disk_is_said),
         cmocka_unit_test(our_log_is_verified),
+        cmocka_unit_test(a_finding_names_its_part),
+        cmocka_unit_test(the_scrub_finds_damage_under_any_name),
     };
     return cmocka_run_group_tests(tests, make_temp, remove_temp);
 }

@@ -6,10 +6,9 @@
 #include "cluster/inventory/files_impl.h"
 #include "cluster/recovery/folders.h"
 #include "cluster/group.h"
-#include "format/tail.h"
+#include "format/file_verify.h"
 #include "store/disk/data_dir.h"
 #include "store/inventory/overwritten.h"
-#include "store/inspect/verify.h"
 #include "base/banned.h"
 
 enum {
@@ -21,31 +20,16 @@ enum {
 
 /* ---- contents -------------------------------------------------------------------------------- */
 
-struct finding {
-    bool tombstone; /* is being verified; else one beside the file does not count */
-    struct tsm_err first;
-};
-
-static int on_finding(void *ctx, enum tsm_finding kind, const char *line, struct tsm_err *err)
-{
-    struct finding *f = ctx;
-    (void)err;
-    if (kind != TSM_FINDING_NOTE && !f->first.code && (f->tombstone || !strstr(line, ".tombstone")))
-        tsm_err_set(&f->first, TSM_ECORRUPT, "%s", line);
-    return TSM_OK;
-}
-
 int tsm_files_verify_blocks(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
 {
-    struct tsm_fs local = *fs;
-    struct finding found = {.tombstone = tsm_inventory_is_tombstone(strrchr(path, '/') + 1)};
-    local.remote = NULL; /* a damaged object must not count against this node's disk */
-    struct tsm_verify v = {.fs = &local, .jobs = 1, .report = on_finding, .ctx = &found};
-    (void)tsm_verify_path(&v, path, NULL);
+    struct tsm_err found;
+    unsigned parts = tsm_inventory_is_tombstone(strrchr(path, '/') + 1)
+                         ? TSM_VERIFY_TOMBSTONES
+                         : TSM_VERIFY_STRUCTURE | TSM_VERIFY_CONTENT;
     /* Whether a file that has gone is missed is for the inventory to say. */
-    return found.first.code && tsm_fs_exists(fs, path)
-               ? tsm_err_set(err, TSM_ECORRUPT, "%s", found.first.msg)
-               : TSM_OK;
+    if (!tsm_fs_exists(fs, path) || tsm_file_first_fault(fs, path, parts, &found) == TSM_OK)
+        return TSM_OK;
+    return tsm_fs_exists(fs, path) ? tsm_err_set(err, TSM_ECORRUPT, "%s", found.msg) : TSM_OK;
 }
 
 int tsm_files_verify(struct tsm_inventory *v, struct tsm_listed_file *file, struct tsm_err *err)
@@ -177,11 +161,20 @@ static int find_cause(struct tsm_files *f, const struct tsm_files_item *item,
     return rc;
 }
 
-const char *tsm_files_repair_advice(struct tsm_files *f, const char *cause, bool unavailable)
+static bool is_damage_in_tail(const struct tsm_files_item *item, const struct tsm_inventory *v)
+{
+    const char *name = v->unlisted.n ? v->unlisted.names[0] : "";
+    for (size_t i = 0; i < v->n; i++)
+        if (v->files[i].state != TSM_LISTED_INTACT)
+            name = v->files[i].name;
+    return tsm_file_kind(item->corrupt.n ? item->corrupt.names[0] : name) == TSM_KIND_TAIL;
+}
+
+const char *tsm_files_repair_advice(struct tsm_files *f, bool in_tail, bool unavailable)
 {
     if (!unavailable && tsm_files_has_peers(f))
         return "the shard is being restored from other members";
-    return strstr(cause, ".tsm" TSM_TAIL_SUFFIX)
+    return in_tail
                ? "'tsm-inspect repair --from URL DIR', with the URL of the pool, rebuilds the tail "
                  "of an evicted file"
                : "tsm-inspect repair saves what is sound, takes files from a backup with --from, "
@@ -194,8 +187,9 @@ void tsm_files_report(struct tsm_files *f)
 }
 
 static void note_damage(struct tsm_files *f, struct tsm_files_item *item, const char *cause,
-                        size_t files)
+                        const struct tsm_inventory *v)
 {
+    size_t files = v->damaged + v->unlisted.n;
     pthread_mutex_lock(&f->mutex);
     bool is_new = !item->cause || strcmp(item->cause, cause) != 0;
     if (!item->cause)
@@ -203,6 +197,7 @@ static void note_damage(struct tsm_files *f, struct tsm_files_item *item, const 
     tsm_free(item->cause);
     item->cause = tsm_strdup(cause);
     item->damaged = files ? files : 1;
+    item->in_tail = is_damage_in_tail(item, v);
     item->own = 0;
     item->unsure = atomic_load(&f->node->index) + 1;
     item->settled &= !is_new;
@@ -212,7 +207,8 @@ static void note_damage(struct tsm_files *f, struct tsm_files_item *item, const 
         if (!atomic_load(&f->replicated)) /* a member refuses its readers */
             tsm_engine_forget_readers(f->node->engine, item->folder);
         tsm_files_report(f);
-        tsm_node_say(f->node, "damage: %s; %s", cause, tsm_files_repair_advice(f, cause, false));
+        tsm_node_say(f->node, "damage: %s; %s", cause,
+                     tsm_files_repair_advice(f, item->in_tail, false));
     }
 }
 
@@ -242,7 +238,7 @@ bool tsm_files_check(struct tsm_files *f, struct tsm_files_item *item, struct ts
         rc = tsm_err_set(&err, TSM_ECORRUPT, "%s: its inventory was lost or set back",
                          item->folder);
     if (rc != TSM_OK && rc != TSM_EBUSY && tsm_files_is_live(f, item->shard))
-        note_damage(f, item, err.msg, v->damaged + v->unlisted.n);
+        note_damage(f, item, err.msg, v);
     return rc == TSM_OK && !lost;
 }
 
@@ -427,14 +423,16 @@ struct tsm_files_stats tsm_files_stats(struct tsm_files *f, struct tsm_err *err)
 {
     struct tsm_files_stats sum = {.healed = atomic_load(&f->healed)};
     struct tsm_err first = {0};
-    bool alone = !tsm_files_has_peers(f);
+    bool alone = !tsm_files_has_peers(f), in_tail = false;
     pthread_mutex_lock(&f->mutex);
     for (size_t i = 0; i < f->n; i++) {
         const struct tsm_files_item *item = f->items[i];
         if (!item->cause)
             continue;
-        if (!sum.damaged)
+        if (!sum.damaged) {
             tsm_err_set(&first, TSM_ECORRUPT, "%s", item->cause);
+            in_tail = item->in_tail;
+        }
         sum.damaged += item->damaged;
         if (alone || item->tried_at - item->damaged_since > UNAVAILABLE)
             sum.unavailable += item->damaged;
@@ -443,6 +441,6 @@ struct tsm_files_stats tsm_files_stats(struct tsm_files *f, struct tsm_err *err)
     if (sum.damaged)
         tsm_err_set(err, TSM_ECORRUPT, "%" PRIu64 " damaged file%s: %.700s; %s", sum.damaged,
                     sum.damaged == 1 ? "" : "s", first.msg,
-                    tsm_files_repair_advice(f, first.msg, sum.unavailable));
+                    tsm_files_repair_advice(f, in_tail, sum.unavailable));
     return sum;
 }

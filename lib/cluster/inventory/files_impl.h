@@ -61,6 +61,7 @@ struct tsm_files_item {
     bool lost;            /* true if the local inventory was lost or rolled back */
     bool typed;           /* true once a write was admitted while the field types were readable */
     char *cause;          /* the description of the first damage, or NULL */
+    bool in_tail;         /* true if that damage is in the tail of an evicted file */
     size_t damaged;       /* the number of damaged files */
     int64_t damaged_since, tried_at; /* monotonic times of detection and of the last repair try */
     bool due, suspect;               /* `due` requests a check, `suspect` a read of all files. */
@@ -170,7 +171,7 @@ bool tsm_files_check(struct tsm_files *f, struct tsm_files_item *item, struct ts
 /* Clears the shard's damage, once its files are intact and the engine has reloaded them. */
 void tsm_files_end_damage(struct tsm_files *f, struct tsm_files_item *item);
 /* Returns a text on how the damage is or can be repaired. Thread-safe; do not hold f->mutex. */
-const char *tsm_files_repair_advice(struct tsm_files *f, const char *cause, bool unavailable);
+const char *tsm_files_repair_advice(struct tsm_files *f, bool in_tail, bool unavailable);
 /* Reports the number of damaged files to the other members. Thread-safe. */
 void tsm_files_report(struct tsm_files *f);
 /* Removes a file name from item->corrupt, or all names if `name` is NULL. */

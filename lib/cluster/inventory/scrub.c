@@ -42,8 +42,7 @@ static int repair(struct tsm_files *f, uint64_t shard, bool suspect, uint64_t *f
                   struct tsm_err *err)
 {
     struct tsm_inventory v;
-    struct tsm_err cause = {0};
-    bool checked = false;
+    bool checked = false, damaged = false, in_tail = false;
     pthread_mutex_lock(&f->work);
     bool installing = atomic_load(&f->node->complete_from) == UINT64_MAX;
     if (!installing)
@@ -62,16 +61,16 @@ static int repair(struct tsm_files *f, uint64_t shard, bool suspect, uint64_t *f
         checked = intact || item->cause;
         if (item->cause)
             tsm_files_heal(f, item);
-        if (item->cause)
-            tsm_err_set(&cause, TSM_ECORRUPT, "%s", item->cause);
+        damaged = item->cause;
+        in_tail = item->in_tail;
     }
     pthread_mutex_unlock(&f->work);
     if (!installing && !tsm_files_is_live(f, shard))
         return tsm_err_set(err, TSM_ENOTFOUND, "there is no shard %" PRIu64, shard);
-    if (cause.code)
+    if (damaged)
         return tsm_err_set(
             err, TSM_ECORRUPT, "it is damaged; %s",
-            tsm_files_repair_advice(f, cause.msg, tsm_files_stats(f, NULL).unavailable));
+            tsm_files_repair_advice(f, in_tail, tsm_files_stats(f, NULL).unavailable));
     return checked ? TSM_OK
                    : tsm_err_set(err, TSM_EBUSY,
                                  "the files of shard %" PRIu64 " are being replaced", shard);

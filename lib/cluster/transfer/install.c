@@ -12,7 +12,7 @@
 #include "base/sort.h"
 #include "backup/snapshot.h"
 #include "cluster/transfer/exchange.h"
-#include "format/tsm_damage.h"
+#include "format/file_verify.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/inventory/inventory.h"

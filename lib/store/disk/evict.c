@@ -5,7 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
-#include "format/tsm_reader.h"
+#include "format/file_verify.h"
 #include "pool/pool.h"
 #include "store/inventory/inventory.h"
 #include "base/banned.h"
@@ -17,20 +17,10 @@ static bool is_worth_it(uint64_t size, uint64_t blocks_end)
     return size - blocks_end < size / 2;
 }
 
-static int check_tail(const struct tsm_fs *fs, const char *tail_path, struct tsm_err *err)
-{
-    struct tsm_reader *r;
-    int rc = tsm_reader_open_bare(fs, tail_path, &r, err);
-    if (rc == TSM_OK)
-        rc = tsm_reader_check_sections(r, err);
-    tsm_reader_close(r);
-    return rc;
-}
-
 bool tsm_evict_is_damaged(const struct tsm_fs *fs, const char *path)
 {
     char *tail = tsm_tail_path(path);
-    int rc = check_tail(fs, tail, NULL);
+    int rc = tsm_file_first_fault(fs, tail, TSM_VERIFY_SECTIONS, NULL);
     tsm_free(tail);
     return rc == TSM_ECORRUPT;
 }
@@ -80,7 +70,7 @@ int tsm_evict_write_tail(const struct tsm_fs *fs, const char *path, const struct
     if (rc == TSM_OK)
         rc = tsm_file_sync(&file, err);
     if (rc == TSM_OK)
-        rc = check_tail(fs, file.path, err);
+        rc = tsm_file_first_fault(fs, file.path, TSM_VERIFY_SECTIONS, err);
     const char *paths[] = {to};
     struct tsm_inventory_edit edit = {
         .fs = fs, .reason = "eviction", .verb = TSM_INVENTORY_WRITE, .paths = paths, .n = 1};

@@ -11,7 +11,7 @@
 
 #include "base/alloc.h"
 #include "format/tombstone_impl.h"
-#include "format/tsm_damage.h"
+#include "format/file_verify.h"
 #include "format/tsm_reader.h"
 #include "store/disk/data_dir.h"
 #include "store/inventory/inventory.h"

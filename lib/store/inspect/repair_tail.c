@@ -4,7 +4,7 @@
 #include <xxhash.h>
 
 #include "base/alloc.h"
-#include "format/tsm_reader.h"
+#include "format/file_verify.h"
 #include "pool/pool.h"
 #include "store/disk/evict.h"
 #include "store/inspect/repair_impl.h"
@@ -58,10 +58,10 @@ static int remake(const struct tsm_repair *r, const char *path, const struct tsm
 
 static int check(const struct tsm_repair *r, const char *path, struct tsm_err *err)
 {
-    struct tsm_reader *reader;
-    int rc = tsm_reader_open_bare(r->fs, path, &reader, err);
+    struct tsm_reader *reader = NULL;
+    int rc = tsm_file_first_fault(r->fs, path, TSM_VERIFY_SECTIONS, err);
     if (rc == TSM_OK)
-        rc = tsm_reader_check_sections(reader, err);
+        rc = tsm_reader_open_bare(r->fs, path, &reader, err);
     if (rc == TSM_OK)
         rc = tsm_evict_compare(reader, err);
     tsm_reader_close(reader);

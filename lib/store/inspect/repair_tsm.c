@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "format/file_verify.h"
 #include "format/tombstone.h"
 #include "format/series_key.h"
 #include "format/tombstone_impl.h"
@@ -13,7 +14,6 @@
 #include "store/inventory/inventory.h"
 #include "store/inspect/repair_impl.h"
 #include "store/inspect/salvage.h"
-#include "store/inspect/verify_tsm.h"
 #include "base/banned.h"
 
 /* The edit for a file that is replaced, or set aside if nothing is left of it. */
@@ -82,25 +82,15 @@ static int write_blocks(const struct tsm_salvage *s, struct tsm_writer *w, struc
 static int check_output(const struct tsm_repair *r, const struct tsm_salvage *s, const char *tmp,
                         struct tsm_err *err)
 {
-    struct tsm_reader *reader;
-    int rc = tsm_reader_open_bare(r->fs, tmp, &reader, err);
-    if (rc != TSM_OK)
-        return rc;
-    size_t blocks = 0;
-    for (size_t i = 0; i < reader->nkeys && rc == TSM_OK; i++)
-        for (size_t j = 0; j < tsm_reader_entries(reader, i) && rc == TSM_OK; j++, blocks++) {
-            struct tsm_entry e = tsm_reader_entry(reader, i, j);
-            const uint8_t *p;
-            size_t len;
-            rc = tsm_reader_block(reader, &e, &p, &len, err);
-        }
-    size_t want = 0;
+    struct tsm_file_check c = {.fs = r->fs, .path = tmp, .parts = TSM_VERIFY_CHECKSUMS};
+    int rc = tsm_file_verify(&c, err);
+    size_t blocks = c.blocks, want = 0;
     for (size_t i = 0; i < s->nkeys; i++)
         want += s->keys[i].to - s->keys[i].from;
     if (rc == TSM_OK && blocks != want)
         rc = tsm_err_set(err, TSM_ECORRUPT, "%s: %zu blocks were written, %zu are there", tmp, want,
                          blocks);
-    tsm_reader_close(reader);
+    tsm_file_check_release(&c);
     return rc;
 }
 
@@ -143,7 +133,15 @@ int tsm_repair_tsm(struct tsm_repair *r, const char *path, bool act, bool *damag
 {
     struct telling telling = {r, path};
     struct tsm_salvage s;
-    int rc = tsm_salvage_open(r->fs, path, act ? tell_lost : NULL, &telling, &s, err);
+    struct tsm_file_check c = {
+        .fs = r->fs, .path = path, .parts = TSM_VERIFY_STRUCTURE | TSM_VERIFY_VALUES};
+    int rc = tsm_file_verify(&c, err);
+    /* A harmless finding counts, too: an unusual layout may come from a wrong index entry. */
+    *damaged = rc == TSM_ECORRUPT || (rc == TSM_OK && c.n);
+    tsm_file_check_release(&c);
+    if (!*damaged)
+        return rc;
+    rc = tsm_salvage_open(r->fs, path, act ? tell_lost : NULL, &telling, &s, err);
     *damaged = rc == TSM_OK && !s.sound;
     if (rc != TSM_OK || s.sound || !act) {
         if (rc == TSM_OK)
@@ -290,7 +288,6 @@ int tsm_repair_tombstone(struct tsm_repair *r, const char *path, bool act, bool 
                          struct tsm_err *err)
 {
     struct tsm_buf bytes = {0};
-    struct tsm_tombstones sound;
     struct tsm_err failure = {0};
     int rc = tsm_tombstones_bytes(r->fs, path, &bytes, &failure);
     *damaged = rc == TSM_ECORRUPT && bytes.len; /* it has bad sectors */
@@ -298,11 +295,10 @@ int tsm_repair_tombstone(struct tsm_repair *r, const char *path, bool act, bool 
         tsm_buf_release(&bytes);
         return tsm_err_set(err, rc, "%s", failure.msg);
     }
-    if (!*damaged)
-        *damaged = tsm_tombstones_decode(path, bytes.data, bytes.len, NULL, &sound, &failure) !=
-                   TSM_OK;
-    if (!*damaged)
-        tsm_tombstones_release(&sound);
+    struct tsm_map_file view = {.data = bytes.data, .size = bytes.len};
+    struct tsm_file_check c = {.path = path, .map = &view, .parts = TSM_VERIFY_TOMBSTONES};
+    *damaged = *damaged || tsm_file_verify(&c, &failure) != TSM_OK;
+    tsm_file_check_release(&c);
     if (!*damaged || !act) {
         tsm_buf_release(&bytes);
         return TSM_OK;

@@ -20,6 +20,7 @@
 #include "codec/block.h"
 #include "format/series_key.h"
 #include "store/inspect/mend_dense.h"
+#include "store/inspect/repair_impl.h"
 #include "base/banned.h"
 
 enum {
@@ -619,15 +620,6 @@ static bool is_regular(const struct tsm_fs *fs, const char *path)
     return fs->stat(fs->ctx, path, &st) == 0 && !st.is_dir && !st.is_special;
 }
 
-/* A message without the path in front of it. */
-static void set_cause(struct tsm_salvage *s, const char *path, const char *message)
-{
-    size_t n = strlen(path);
-    if (strncmp(message, path, n) == 0 && strncmp(message + n, ": ", 2) == 0)
-        message += n + 2;
-    blame(s, message);
-}
-
 static void salvage_dense_key(struct finder *f, size_t key, struct tsm_buf *room, uint64_t *next)
 {
     struct tsm_salvage *s = f->s;
@@ -689,7 +681,7 @@ int tsm_salvage_open(const struct tsm_fs *fs, const char *path,
         return tsm_err_set(err, rc, "%s", failure.msg);
     bool whole = rc == TSM_OK;
     if (!whole)
-        set_cause(s, path, failure.msg);
+        blame(s, tsm_repair_cause(path, failure.msg));
     rc = tsm_map_open(fs, path, &s->map, err);
     if (rc != TSM_OK) {
         tsm_reader_close(r);
@@ -697,7 +689,7 @@ int tsm_salvage_open(const struct tsm_fs *fs, const char *path,
     }
     /* From here on bad pages are zeros, also for write(2), which raises no signal. */
     if (tsm_map_probe(&s->map, &failure) != TSM_OK)
-        set_cause(s, path, failure.msg);
+        blame(s, tsm_repair_cause(path, failure.msg));
     struct finder f = {.s = s,
                        .file = s->map.data,
                        .size = s->map.size,
@@ -706,7 +698,7 @@ int tsm_salvage_open(const struct tsm_fs *fs, const char *path,
                        .ctx = ctx};
     if (tsm_is_dense_file(&s->map)) {
         if (whole && tsm_reader_check_sections(r, &failure) != TSM_OK)
-            set_cause(s, path, failure.msg);
+            blame(s, tsm_repair_cause(path, failure.msg));
         tsm_reader_close(r);
         salvage_dense(&f, path);
         s->sound = !s->cause[0];
@@ -718,7 +710,7 @@ int tsm_salvage_open(const struct tsm_fs *fs, const char *path,
         whole = false;
     }
     if (whole && tsm_reader_check_sections(r, &failure) != TSM_OK)
-        set_cause(s, path, failure.msg);
+        blame(s, tsm_repair_cause(path, failure.msg));
     if (whole)
         claims_of_reader(&f, r);
     else if (f.size > TSM_HEADER_SIZE)

@@ -65,13 +65,10 @@ static bool was_set_aside(const char *name)
 
 static int verify_tombstone(struct tsm_verify *v, const char *path, struct tsm_err *err)
 {
-    struct tsm_tombstones t;
     struct tsm_err failure;
     v->stats.tombstones++;
-    if (tsm_tombstones_read(v->fs, path, &t, &failure) != TSM_OK)
-        return tsm_verify_failure(v, &failure, err);
-    tsm_tombstones_release(&t);
-    return TSM_OK;
+    int r = tsm_file_first_fault(v->fs, path, TSM_VERIFY_TOMBSTONES, &failure);
+    return r == TSM_OK ? TSM_OK : tsm_verify_failure(v, &failure, err);
 }
 
 static int ignore_write(void *ctx, struct tsm_str key, const struct tsm_values *values,

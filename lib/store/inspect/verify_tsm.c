@@ -10,38 +10,8 @@
 #include "base/alloc.h"
 #include "base/parallel.h"
 #include "base/sort.h"
-#include "base/time.h"
-#include "codec/block.h"
-#include "format/series_key.h"
 #include "store/disk/evict.h"
 #include "base/banned.h"
-
-void tsm_add_printable(struct tsm_buf *out, struct tsm_str text)
-{
-    for (size_t i = 0; i < text.n; i++) {
-        uint8_t c = (uint8_t)text.p[i];
-        if (c < 0x20 || c == 0x7f)
-            tsm_buf_printf(out, "\\x%02x", c);
-        else
-            tsm_buf_byte(out, c);
-    }
-}
-
-static void add_time(struct tsm_buf *out, int64_t t)
-{
-    out->len += tsm_format_rfc3339((char *)tsm_buf_room(out, TSM_TIME_TEXT_MAX), t);
-}
-
-void tsm_add_block_name(struct tsm_buf *out, struct tsm_str key, int64_t tmin, int64_t tmax)
-{
-    enum { SHOWN = 300 }; /* of a key, which may have 64 KiB */
-    tsm_buf_byte(out, '\'');
-    tsm_add_printable(out, tsm_str(key.p, key.n < SHOWN ? key.n : SHOWN));
-    tsm_buf_puts(out, key.n > SHOWN ? "...' from " : "' from ");
-    add_time(out, tmin);
-    tsm_buf_puts(out, " to ");
-    add_time(out, tmax);
-}
 
 static int hand_on(struct tsm_verify *v, enum tsm_finding kind, const char *line,
                    struct tsm_err *err)
@@ -82,153 +52,56 @@ struct task {
     size_t from, to;
 };
 
-/* What a task found. */
-struct outcome {
-    struct tsm_buf block;
-    struct tsm_key_room room;
-    struct tsm_buf faults; /* terminated lines, one after the other */
-    uint64_t blocks, values;
-};
-
 struct block_run {
     struct tsm_verify *v;
     struct task *tasks;
     size_t ntasks, cap;
-    struct tsm_values *columns; /* one per thread */
 };
 
-static void add_fault(struct outcome *o, const struct tsm_reader *r, size_t key,
-                      const struct tsm_entry *e, const char *fmt, ...)
-    __attribute__((format(printf, 5, 6)));
-
-static void add_fault(struct outcome *o, const struct tsm_reader *r, size_t key,
-                      const struct tsm_entry *e, const char *fmt, ...)
+/* Reports the results of a check, and releases them. */
+static int report_check(struct tsm_verify *v, struct tsm_file_check *c, struct tsm_err *err)
 {
-    char cause[256];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(cause, sizeof cause, fmt, ap);
-    va_end(ap);
-    tsm_add_printable(&o->faults, tsm_str_of(r->path));
-    tsm_buf_printf(&o->faults, ": offset %" PRIu64 ": block of ", e->offset);
-    tsm_add_block_name(&o->faults, tsm_reader_key(r, key), e->tmin, e->tmax);
-    tsm_buf_puts(&o->faults, ": ");
-    tsm_add_printable(&o->faults, tsm_str_of(cause));
-    tsm_buf_byte(&o->faults, 0);
+    int r = TSM_OK;
+    v->stats.blocks += c->blocks;
+    v->stats.values += c->values;
+    for (size_t i = 0; i < c->n && r == TSM_OK; i++)
+        r = hand_on(v, c->findings[i].code ? TSM_FINDING_FAULT : TSM_FINDING_NOTE,
+                    c->findings[i].message, err);
+    tsm_file_check_release(c);
+    return r;
 }
 
-static bool ascending(const struct tsm_values *c)
+static int check_parts(struct tsm_verify *v, const struct tsm_reader *r, unsigned parts,
+                       struct tsm_err *err)
 {
-    for (size_t i = 1; i < c->n; i++)
-        if (c->t[i] <= c->t[i - 1])
-            return false;
-    return true;
-}
-
-/* The summary of a decoded block says what the block does. */
-static void check_summary(const struct tsm_reader *r, size_t key, size_t entry,
-                          const struct tsm_entry *e, const struct tsm_values *c, struct outcome *o)
-{
-    struct tsm_summary is, due;
-    if (!r->summaries || c->n == 0)
-        return;
-    tsm_summarize(c, 0, c->n, &due);
-    if (!tsm_reader_summary(r, key, entry, &is))
-        add_fault(o, r, key, e, "its summary is damaged or missing");
-    else if (memcmp(&is, &due, sizeof is) != 0)
-        add_fault(o, r, key, e, "its summary is not that of its values");
-}
-
-static void check_block(const struct tsm_reader *r, size_t key, size_t entry,
-                        const struct tsm_entry *e, struct tsm_values *c, struct outcome *o)
-{
-    const uint8_t *p;
-    size_t len, n;
-    struct tsm_err err;
-    if (tsm_reader_load(r, e, NULL, &o->block, &p, &len, NULL) != TSM_OK) {
-        add_fault(o, r, key, e, "checksum mismatch");
-        return;
-    }
-    if (tsm_block_decode(p, len, c, &err) != TSM_OK) {
-        add_fault(o, r, key, e, "%s", err.msg);
-        return;
-    }
-    enum tsm_type type = tsm_reader_type(r, key);
-    if (c->type != type)
-        add_fault(o, r, key, e, "holds %s values, the index says %s", tsm_type_name(c->type),
-                  tsm_type_name(type));
-    if (c->n == 0)
-        add_fault(o, r, key, e, "holds no values");
-    else if (c->t[0] != e->tmin)
-        add_fault(o, r, key, e, "its first time differs from the index: %" PRId64, c->t[0]);
-    else if (c->t[c->n - 1] != e->tmax)
-        add_fault(o, r, key, e, "its last time differs from the index: %" PRId64, c->t[c->n - 1]);
-    else if (!ascending(c))
-        add_fault(o, r, key, e, "its times are out of order");
-    if (tsm_block_count(p, len, &n, NULL) != TSM_OK || n != c->n)
-        add_fault(o, r, key, e, "its number of values differs from its header");
-    check_summary(r, key, entry, e, c, o);
-    o->values += c->n;
-}
-
-/* A name that was damaged where no seal protects it: queries read it as influxd does, with other
- * tags. Nothing can tell the right one, so repair leaves it. A second separator is no damage:
- * older releases took tags that have one. */
-static void check_key(const struct tsm_reader *r, size_t key, struct outcome *o)
-{
-    struct tsm_str series, field, rest;
-    struct tsm_err err;
-    struct tsm_entry first = tsm_reader_entry(r, key, 0);
-    if (!tsm_key_split(tsm_reader_key_in(r, key, &o->room), &series, &field))
-        add_fault(o, r, key, &first, "damaged name: no field");
-    else if (tsm_series_check(series, &err) != TSM_OK &&
-             !(series.n && tsm_key_split(field, &rest, &field)))
-        add_fault(o, r, key, &first, "damaged name: %s", err.msg);
+    struct tsm_file_check c = {.reader = r, .parts = parts, .all = true};
+    (void)tsm_file_verify(&c, NULL);
+    return report_check(v, &c, err);
 }
 
 static int check_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
 {
-    (void)err;
-    struct block_run *run = ctx;
-    const struct task *t = &run->tasks[number];
-    struct outcome *o = tsm_calloc(1, sizeof *o);
-    for (size_t i = t->from; i < t->to; i++) {
-        size_t n = tsm_reader_entries(t->r, i);
-        check_key(t->r, i, o);
-        for (size_t j = 0; j < n; j++) {
-            struct tsm_entry e = tsm_reader_entry(t->r, i, j);
-            check_block(t->r, i, j, &e, &run->columns[thread], o);
-        }
-        o->blocks += n;
-    }
-    *slot = o;
+    (void)thread, (void)err;
+    const struct task *t = &((struct block_run *)ctx)->tasks[number];
+    struct tsm_file_check *c = *slot = tsm_alloc(sizeof *c);
+    *c = (struct tsm_file_check){
+        .reader = t->r, .parts = TSM_VERIFY_CONTENT, .from = t->from, .to = t->to, .all = true};
+    (void)tsm_file_verify(c, NULL);
     return TSM_OK;
 }
 
 static void drop_outcome(void *ctx, void *slot)
 {
     (void)ctx;
-    struct outcome *o = slot;
-    tsm_buf_release(&o->faults);
-    tsm_buf_release(&o->block);
-    tsm_key_room_release(&o->room);
-    tsm_free(o);
+    tsm_file_check_release(slot);
+    tsm_free(slot);
 }
 
 static int emit_outcome(void *ctx, size_t number, void *slot, struct tsm_err *err)
 {
     (void)number;
-    struct block_run *run = ctx;
-    struct outcome *o = slot;
-    run->v->stats.blocks += o->blocks;
-    run->v->stats.values += o->values;
-    int r = TSM_OK;
-    for (size_t at = 0; at < o->faults.len && r == TSM_OK;) {
-        const char *line = (const char *)o->faults.data + at;
-        r = hand_on(run->v, TSM_FINDING_FAULT, line, err);
-        at += strlen(line) + 1;
-    }
-    drop_outcome(NULL, o);
+    int r = report_check(((struct block_run *)ctx)->v, slot, err);
+    tsm_free(slot);
     return r;
 }
 
@@ -245,28 +118,6 @@ static void add_tasks(struct block_run *run, const struct tsm_reader *r)
     }
 }
 
-/* InfluxDB and tsmkit write a file's blocks without gaps in the order of the index. */
-static int check_layout(struct tsm_verify *v, const struct tsm_reader *r, struct tsm_err *err)
-{
-    uint64_t next = TSM_HEADER_SIZE;
-    for (size_t i = 0; i < r->nkeys; i++) {
-        size_t n = tsm_reader_entries(r, i);
-        for (size_t j = 0; j < n; j++) {
-            struct tsm_entry e = tsm_reader_entry(r, i, j);
-            struct tsm_range times = tsm_reader_times(r, &e);
-            next += times.offset == next ? times.size : 0;
-            if (e.offset != next)
-                return tsm_verify_report(v, r->sealed ? TSM_FINDING_FAULT : TSM_FINDING_NOTE, err,
-                                         "%s: offset %" PRIu64
-                                         ": blocks do not follow each other in the order of the "
-                                         "index, the next one is at %" PRIu64,
-                                         r->path, next, e.offset);
-            next = e.offset + e.size;
-        }
-    }
-    return TSM_OK;
-}
-
 int tsm_verify_blocks(struct tsm_verify *v, struct tsm_reader *const *files, size_t n,
                       struct tsm_err *err)
 {
@@ -280,20 +131,16 @@ int tsm_verify_blocks(struct tsm_verify *v, struct tsm_reader *const *files, siz
             v->stats.evicted++;
         else
             add_tasks(&run, files[i]);
-        r = check_layout(v, files[i], err);
+        r = check_parts(v, files[i], TSM_VERIFY_LAYOUT | TSM_VERIFY_SECTIONS, err);
         struct tsm_err damage;
-        if (r == TSM_OK && tsm_reader_check_sections(files[i], &damage) != TSM_OK)
-            r = tsm_verify_failure(v, &damage, err);
         if (r == TSM_OK && files[i]->map.fs->remote &&
             tsm_evict_compare(files[i], &damage) != TSM_OK)
             r = damage.code == TSM_EAWAY
                     ? tsm_verify_report(v, TSM_FINDING_NOTE, err, "%s", damage.msg)
                     : tsm_verify_failure(v, &damage, err);
     }
-    unsigned jobs = v->jobs ? v->jobs : 1;
-    run.columns = tsm_calloc(jobs, sizeof *run.columns);
     struct tsm_parallel p = {
-        .jobs = jobs,
+        .jobs = v->jobs,
         .tasks = run.ntasks,
         .ctx = &run,
         .work = check_task,
@@ -302,14 +149,8 @@ int tsm_verify_blocks(struct tsm_verify *v, struct tsm_reader *const *files, siz
     };
     if (r == TSM_OK && run.ntasks)
         r = tsm_parallel_run(&p, err);
-    for (size_t i = 0; i < n && r == TSM_OK; i++) {
-        struct tsm_err damage;
-        if (tsm_reader_check(files[i], TSM_OK, &damage) != TSM_OK)
-            r = tsm_verify_failure(v, &damage, err);
-    }
-    for (unsigned i = 0; i < jobs; i++)
-        tsm_values_release(&run.columns[i]);
-    tsm_free(run.columns);
+    for (size_t i = 0; i < n && r == TSM_OK; i++)
+        r = check_parts(v, files[i], TSM_VERIFY_ACCESS, err);
     tsm_free(run.tasks);
     return r;
 }

@@ -2,7 +2,7 @@
 #ifndef TSM_STORE_VERIFY_TSM_H
 #define TSM_STORE_VERIFY_TSM_H
 
-#include "format/tsm_reader.h"
+#include "format/file_verify.h"
 #include "store/inspect/verify.h"
 
 /* Counts a finding and reports it. The text is made printable. */
@@ -21,10 +21,5 @@ int tsm_verify_blocks(struct tsm_verify *v, struct tsm_reader *const *files, siz
  * those of one shard. */
 int tsm_verify_overlap(struct tsm_verify *v, struct tsm_reader *const *files, size_t n,
                        struct tsm_err *err);
-
-/* Appends text with control characters as \xNN. */
-void tsm_add_printable(struct tsm_buf *out, struct tsm_str text);
-/* Appends "'KEY' from TIME to TIME", for messages. */
-void tsm_add_block_name(struct tsm_buf *out, struct tsm_str key, int64_t tmin, int64_t tmax);
 
 #endif

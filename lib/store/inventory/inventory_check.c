@@ -6,7 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
-#include "format/tsm_reader.h"
+#include "format/file_verify.h"
 #include "base/banned.h"
 
 enum { TRIES = 100 };
@@ -109,31 +109,17 @@ static void count_damaged(struct tsm_inventory *v)
 
 static bool can_be_opened(const struct tsm_inventory *v, const char *name)
 {
-    struct tsm_tombstones t = {0};
-    struct tsm_reader *r = NULL;
     struct tsm_arena arena = {0};
     const char *path = tsm_arena_printf(&arena, "%s/%s", v->folder, name);
-    int rc = tsm_inventory_is_tombstone(name) ? tsm_tombstones_read(v->fs, path, &t, NULL)
-                                              : tsm_reader_open_bare(v->fs, path, &r, NULL);
-    tsm_tombstones_release(&t);
-    tsm_reader_close(r);
+    unsigned part = tsm_inventory_is_tombstone(name) ? TSM_VERIFY_TOMBSTONES : TSM_VERIFY_INDEX;
+    int rc = tsm_file_first_fault(v->fs, path, part, NULL);
     tsm_arena_release(&arena);
     return rc == TSM_OK;
 }
 
 bool tsm_inventory_is_valid_file(const struct tsm_fs *fs, const char *path)
 {
-    struct tsm_reader *r = NULL;
-    struct tsm_values values = {0};
-    bool is = tsm_reader_open_bare(fs, path, &r, NULL) == TSM_OK && !r->away;
-    for (size_t key = 0; is && key < r->nkeys; key++)
-        for (size_t i = 0; is && i < tsm_reader_entries(r, key); i++) {
-            struct tsm_entry e = tsm_reader_entry(r, key, i);
-            is = tsm_reader_decode(r, key, &e, &values, NULL) == TSM_OK;
-        }
-    tsm_values_release(&values);
-    tsm_reader_close(r);
-    return is;
+    return tsm_file_first_fault(fs, path, TSM_VERIFY_DECODING, NULL) == TSM_OK;
 }
 
 static uint64_t size_of(struct tsm_inventory *v, const char *name)
