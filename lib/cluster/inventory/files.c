@@ -38,14 +38,14 @@ static void forget_group(struct tsm_files *f)
     f->epoch++;
     for (size_t i = 0; i < f->n; i++) {
         struct tsm_files_item *item = f->items[i];
-        if (item->lost)
+        if (item->journal == TSM_JOURNAL_LOST)
             tsm_node_say(
                 f->node,
                 "warning: %s may lack files: its inventory was lost, and no other member is left",
                 item->folder);
         item->id = item->version = 0;
-        item->lost = false;
-        item->due = true;
+        item->journal = TSM_JOURNAL_TRUSTED;
+        tsm_files_make_due(item);
     }
     pthread_mutex_unlock(&f->mutex);
 }
@@ -76,9 +76,10 @@ static void check_if_due(struct tsm_files *f, struct tsm_files_item *item)
     pthread_mutex_lock(&f->mutex);
     int64_t pause = (item->tried_at - item->damaged_since) / 8;
     pause = !item->cause ? 0 : pause < RETRY_MS * TSM_MSEC ? pause : RETRY_MS * TSM_MSEC;
-    bool due = item->due || ((item->cause || item->lost) &&
-                             tsm_monotonic() - item->tried_at > pause + POLL_MS / 2 * TSM_MSEC);
-    item->due = false;
+    bool due = item->probe == TSM_PROBE_DUE || item->probe == TSM_PROBE_SUSPECT_DUE ||
+               ((item->cause || item->journal == TSM_JOURNAL_LOST) &&
+                tsm_monotonic() - item->tried_at > pause + POLL_MS / 2 * TSM_MSEC);
+    tsm_files_set_probe(item, tsm_files_is_suspect(item) ? TSM_PROBE_SUSPECT : TSM_PROBE_IDLE);
     pthread_mutex_unlock(&f->mutex);
     if (due)
         tsm_files_heal(f, item);
@@ -103,7 +104,7 @@ static void request_lists(struct tsm_files *f)
     size_t len;
     pthread_mutex_lock(&f->mutex);
     for (size_t i = 0; i < f->n && body.len < (size_t)ASK_SHARDS * 8; i++)
-        if (f->items[i]->doubt) {
+        if (f->items[i]->match == TSM_MATCH_DOUBTED) {
             tsm_put_be64(tsm_buf_room(&body, 8), f->items[i]->shard);
             body.len += 8;
         }

@@ -76,9 +76,13 @@ static void read_contents(struct tsm_files *f, struct tsm_files_item *item, stru
 static void add_contents(struct tsm_files *f, struct tsm_files_item *item, struct tsm_inventory *v)
 {
     pthread_mutex_lock(&f->mutex);
-    bool reads = (item->suspect || item->corrupt.n) && tsm_monotonic() >= item->read_at;
-    item->suspect &= !reads;
-    item->due |= item->suspect;
+    bool suspect = tsm_files_is_suspect(item);
+    bool reads = (suspect || item->corrupt.n) && tsm_monotonic() >= item->read_at;
+    if (suspect && reads)
+        tsm_files_set_probe(item,
+                            item->probe == TSM_PROBE_SUSPECT ? TSM_PROBE_IDLE : TSM_PROBE_DUE);
+    else if (suspect)
+        tsm_files_make_due(item);
     pthread_mutex_unlock(&f->mutex);
     if (reads)
         read_contents(f, item, v);
@@ -110,7 +114,7 @@ static void give_up_inventory(struct tsm_files *f, struct tsm_files_item *item)
         return;
     tsm_meta_release(&m);
     pthread_mutex_lock(&f->mutex);
-    item->lost = atomic_load(&f->replicated);
+    item->journal = atomic_load(&f->replicated) ? TSM_JOURNAL_LOST : TSM_JOURNAL_TRUSTED;
     pthread_mutex_unlock(&f->mutex);
     if (tsm_inventory_drop(n->fs, item->folder, NULL) == TSM_OK)
         tsm_node_say(f->node, "%s: its inventory cannot be read, and is made again", item->folder);
@@ -200,7 +204,8 @@ static void note_damage(struct tsm_files *f, struct tsm_files_item *item, const 
     item->in_tail = is_damage_in_tail(item, v);
     item->own = 0;
     item->unsure = atomic_load(&f->node->index) + 1;
-    item->settled &= !is_new;
+    if (is_new && item->match == TSM_MATCH_DONE)
+        tsm_files_set_match(item, TSM_MATCH_PENDING);
     f->urgent |= is_new;
     pthread_mutex_unlock(&f->mutex);
     if (is_new) {
@@ -229,7 +234,7 @@ bool tsm_files_check(struct tsm_files *f, struct tsm_files_item *item, struct ts
         tsm_inventory_release(v);
     }
     pthread_mutex_lock(&f->mutex);
-    bool lost = item->lost;
+    bool lost = item->journal == TSM_JOURNAL_LOST;
     pthread_mutex_unlock(&f->mutex);
     struct tsm_err failure;
     if (lost && item->cause && tsm_monotonic() - item->damaged_since > HOPELESS)
@@ -251,7 +256,8 @@ void tsm_files_end_damage(struct tsm_files *f, struct tsm_files_item *item)
     /* Points in memory were accepted without knowing the types in the damaged files. */
     if (cause) {
         item->unsure = atomic_load(&f->node->index) + 1;
-        item->doubt = f->urgent = true;
+        tsm_files_set_match(item, TSM_MATCH_DOUBTED);
+        f->urgent = true;
     }
     pthread_mutex_unlock(&f->mutex);
     if (cause)
@@ -275,7 +281,7 @@ int tsm_files_check_usable(struct tsm_files *f, uint64_t shard, struct tsm_err *
         return tsm_err_set(err, TSM_EBUSY, "this member is replacing its files; ask another one");
     pthread_mutex_lock(&f->mutex);
     const struct tsm_files_item *item = tsm_files_find(f, shard);
-    int rc = item && (item->cause || item->lost)
+    int rc = item && (item->cause || item->journal == TSM_JOURNAL_LOST)
                  ? refuse(shard, item->cause ? item->cause : "its inventory was lost", &why)
                  : TSM_OK;
     pthread_mutex_unlock(&f->mutex);
@@ -292,7 +298,7 @@ int tsm_files_admit(void *files, uint64_t shard, const char *folder,
     bool older = item &&
                  (verdict->version < item->version || (item->id && verdict->id != item->id));
     if (verdict->lack && item && !item->cause) {
-        item->due = true;
+        tsm_files_make_due(item);
         tsm_files_wake(f);
     }
     pthread_mutex_unlock(&f->mutex);
@@ -391,7 +397,7 @@ bool tsm_files_has_damage(struct tsm_files *f)
     uint64_t *lost = tsm_realloc_array(NULL, f->n + 1, sizeof *lost);
     size_t n = 0;
     for (size_t i = 0; i < f->n && !has; i++) {
-        if (f->items[i]->lost)
+        if (f->items[i]->journal == TSM_JOURNAL_LOST)
             lost[n++] = f->items[i]->shard;
         has = f->items[i]->cause && tsm_monotonic() - f->items[i]->damaged_since < UNAVAILABLE;
     }

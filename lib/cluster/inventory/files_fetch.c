@@ -296,8 +296,9 @@ void tsm_files_heal(struct tsm_files *f, struct tsm_files_item *item)
         tsm_files_note_equal(item);
     bool differs = item->hash ? hash != item->hash : v.n > 0;
     /* A list that is on its way ends the doubt before it costs anything. */
-    if (item->settled || !item->agreed.len)
-        item->doubt |= !intact || item->unsure || (differs && !is_ahead(f, item));
+    if ((item->match == TSM_MATCH_DONE || !item->agreed.len) &&
+        (!intact || item->unsure || (differs && !is_ahead(f, item))))
+        tsm_files_set_match(item, TSM_MATCH_DOUBTED);
     pthread_mutex_unlock(&f->mutex);
     tsm_inventory_release(&v);
     if (intact && was_damaged && tsm_files_note_result(f, item, read_again(f, item, &err), &err))

@@ -39,6 +39,24 @@ struct tsm_files_points {
     uint64_t count, digest; /* A digest of 0 means that the points are unknown. */
 };
 
+/* How the local files relate to the group's file list. Change it with tsm_files_set_match(). */
+enum tsm_files_match {
+    TSM_MATCH_PENDING, /* The files must be reconciled with the list, if there is one. */
+    TSM_MATCH_DONE,    /* The files need no reconciling. */
+    TSM_MATCH_DOUBTED, /* This member requests a new list, until one arrives. */
+};
+
+/* What the background thread has to check. Change it with tsm_files_set_probe(). */
+enum tsm_files_probe {
+    TSM_PROBE_IDLE,
+    TSM_PROBE_DUE,         /* The next pass compares the folder with the local inventory. */
+    TSM_PROBE_SUSPECT_DUE, /* The next pass also reads all files. */
+    TSM_PROBE_SUSPECT,     /* That pass has begun, but has not read the files. */
+};
+
+/* The local inventory's journal counts as lost also if it was rolled back. */
+enum tsm_files_journal { TSM_JOURNAL_TRUSTED, TSM_JOURNAL_LOST };
+
 /* The state of one shard's files. An item stays valid while tsm_files.work or .mutex is held. */
 struct tsm_files_item {
     uint64_t shard;
@@ -52,19 +70,18 @@ struct tsm_files_item {
     bool wanted;           /* true if some member has requested a new file list */
 
     /* The state of this member's local files, guarded by tsm_files.mutex: */
+    enum tsm_files_match match;
+    enum tsm_files_probe probe;
+    enum tsm_files_journal journal;
     uint64_t own;         /* the hash of the local file list when it was last offered */
     uint64_t base;        /* the log index of the last agreed list that the local files matched */
     uint64_t unsure;      /* Entries up to this index may have had a different effect here; or 0. */
-    bool settled;         /* true if the local files need no reconciling with the agreed list */
-    bool doubt;           /* true if this member must request a new file list from the leader */
     uint64_t id, version; /* the local inventory's last fsynced state; id 0 matches any id */
-    bool lost;            /* true if the local inventory was lost or rolled back */
     bool typed;           /* true once a write was admitted while the field types were readable */
     char *cause;          /* the description of the first damage, or NULL */
     bool in_tail;         /* true if that damage is in the tail of an evicted file */
     size_t damaged;       /* the number of damaged files */
     int64_t damaged_since, tried_at; /* monotonic times of detection and of the last repair try */
-    bool due, suspect;               /* `due` requests a check, `suspect` a read of all files. */
 
     /* The following members are guarded by tsm_files.work. */
     struct tsm_names corrupt; /* files whose content was found to be damaged */
@@ -119,7 +136,11 @@ struct tsm_files {
 
 /* ---- files_list.c ---- */
 
-/* The next six functions require the caller to hold f->mutex. */
+/* The functions of this paragraph require the caller to hold f->mutex. */
+void tsm_files_set_match(struct tsm_files_item *item, enum tsm_files_match to);
+void tsm_files_set_probe(struct tsm_files_item *item, enum tsm_files_probe to);
+bool tsm_files_is_suspect(const struct tsm_files_item *item);
+void tsm_files_make_due(struct tsm_files_item *item); /* A suspect shard stays suspect. */
 struct tsm_files_item *tsm_files_find(const struct tsm_files *f, uint64_t shard);
 /* Returns the shard's item, and creates it if necessary. */
 struct tsm_files_item *tsm_files_take(struct tsm_files *f, struct tsm_str db, struct tsm_str rp,
@@ -159,7 +180,7 @@ uint64_t tsm_files_hash_inventory(const struct tsm_inventory *v);
 
 /* ---- files_state.c ---- */
 
-/* Calls tsm_inventory_load() and records the version, or marks the item `lost` after a rollback. */
+/* Calls tsm_inventory_load() and records the version, or sets TSM_JOURNAL_LOST after a rollback. */
 int tsm_files_track(struct tsm_files *f, uint64_t shard, const char *folder,
                     struct tsm_inventory *v, struct tsm_err *err);
 

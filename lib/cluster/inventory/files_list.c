@@ -3,11 +3,47 @@
 #include <xxhash.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/pack.h"
 #include "base/time.h"
 #include "cluster/inventory/files_impl.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
+
+/* ---- states ---------------------------------------------------------------------------------- */
+
+void tsm_files_set_match(struct tsm_files_item *item, enum tsm_files_match to)
+{
+    static const unsigned allowed[] = {
+        [TSM_MATCH_PENDING] = 1 << TSM_MATCH_DONE | 1 << TSM_MATCH_DOUBTED,
+        [TSM_MATCH_DONE] = 1 << TSM_MATCH_PENDING | 1 << TSM_MATCH_DOUBTED,
+        [TSM_MATCH_DOUBTED] = 1 << TSM_MATCH_PENDING,
+    };
+    TSM_ASSERT(to == item->match || (allowed[item->match] & 1u << to));
+    item->match = to;
+}
+
+void tsm_files_set_probe(struct tsm_files_item *item, enum tsm_files_probe to)
+{
+    static const unsigned allowed[] = {
+        [TSM_PROBE_IDLE] = 1 << TSM_PROBE_DUE | 1 << TSM_PROBE_SUSPECT_DUE,
+        [TSM_PROBE_DUE] = 1 << TSM_PROBE_IDLE | 1 << TSM_PROBE_SUSPECT_DUE,
+        [TSM_PROBE_SUSPECT_DUE] = 1 << TSM_PROBE_SUSPECT | 1 << TSM_PROBE_DUE,
+        [TSM_PROBE_SUSPECT] = 1 << TSM_PROBE_IDLE | 1 << TSM_PROBE_SUSPECT_DUE,
+    };
+    TSM_ASSERT(to == item->probe || (allowed[item->probe] & 1u << to));
+    item->probe = to;
+}
+
+bool tsm_files_is_suspect(const struct tsm_files_item *item)
+{
+    return item->probe == TSM_PROBE_SUSPECT || item->probe == TSM_PROBE_SUSPECT_DUE;
+}
+
+void tsm_files_make_due(struct tsm_files_item *item)
+{
+    tsm_files_set_probe(item, tsm_files_is_suspect(item) ? TSM_PROBE_SUSPECT_DUE : TSM_PROBE_DUE);
+}
 
 /* ---- items ----------------------------------------------------------------------------------- */
 
@@ -41,7 +77,7 @@ struct tsm_files_item *tsm_files_take(struct tsm_files *f, struct tsm_str db, st
                                  .db = tsm_strndup(db.p, db.n),
                                  .rp = tsm_strndup(rp.p, rp.n),
                                  .folder = tsm_path_shard(f->node->dir, db, rp, shard),
-                                 .due = true};
+                                 .probe = TSM_PROBE_DUE};
     TSM_GROW(f->items, f->n + 1, f->cap); /* NOLINT(bugprone-sizeof-expression) */
     memmove(f->items + at + 1, f->items + at, (f->n++ - at) * sizeof(struct tsm_files_item *));
     f->items[at] = i;
@@ -93,7 +129,8 @@ static void take_shards(struct tsm_files *f, const struct tsm_meta *m)
     for (size_t i = 0; i < n; i++) {
         struct tsm_files_item *item = tsm_files_take(f, shards[i].db, shards[i].rp,
                                                      shards[i].shard);
-        item->doubt |= !f->meta && !item->hash;
+        if (!f->meta && !item->hash)
+            tsm_files_set_match(item, TSM_MATCH_DOUBTED);
     }
     bool *live = tsm_calloc(f->n + 1, sizeof *live);
     for (size_t i = 0; i < n; i++)
@@ -133,6 +170,11 @@ struct tsm_files_item *tsm_files_next(struct tsm_files *f, uint64_t *shard)
     size_t at = place_of(f, *shard);
     struct tsm_files_item *item = at < f->n && !f->closing && !installing && f->meta ? f->items[at]
                                                                                      : NULL;
+    if (item) { /* Both locks are held here, and every pass visits every item. */
+        TSM_ASSERT(at == 0 || f->items[at - 1]->shard < item->shard);
+        TSM_ASSERT((item->cause != NULL) == (item->damaged > 0));
+        TSM_ASSERT(!item->corrupt.n || item->finding);
+    }
     pthread_mutex_unlock(&f->mutex);
     if (item)
         *shard = item->shard + 1;
@@ -144,7 +186,7 @@ struct tsm_files_item *tsm_files_next(struct tsm_files *f, uint64_t *shard)
 bool tsm_files_descend(const struct tsm_files *f, const struct tsm_files_item *item)
 {
     return item->base == item->edit && (item->edit || item->shard > f->old_shards) &&
-           !item->unsure && !item->lost && !item->cause;
+           !item->unsure && item->journal == TSM_JOURNAL_TRUSTED && !item->cause;
 }
 
 void tsm_files_note_equal(struct tsm_files_item *item)
@@ -268,7 +310,7 @@ void tsm_files_check_soon(struct tsm_files *f)
 {
     pthread_mutex_lock(&f->mutex);
     for (size_t i = 0; i < f->n; i++)
-        f->items[i]->due = true;
+        tsm_files_make_due(f->items[i]);
     pthread_mutex_unlock(&f->mutex);
 }
 
@@ -277,8 +319,8 @@ void tsm_files_suspect(void *files, uint64_t shard)
     struct tsm_files *f = files;
     pthread_mutex_lock(&f->mutex);
     struct tsm_files_item *item = tsm_files_find(f, shard);
-    if (item && !item->suspect) {
-        item->due = item->suspect = true;
+    if (item && !tsm_files_is_suspect(item)) {
+        tsm_files_set_probe(item, TSM_PROBE_SUSPECT_DUE);
         tsm_files_wake(f);
     }
     pthread_mutex_unlock(&f->mutex);
@@ -289,7 +331,8 @@ void tsm_files_doubt(struct tsm_files *f)
     pthread_mutex_lock(&f->mutex);
     for (size_t i = 0; i < f->n; i++) {
         f->items[i]->unsure = atomic_load(&f->node->index) + 1;
-        f->items[i]->due = f->items[i]->doubt = true;
+        tsm_files_make_due(f->items[i]);
+        tsm_files_set_match(f->items[i], TSM_MATCH_DOUBTED);
     }
     tsm_files_wake(f);
     pthread_mutex_unlock(&f->mutex);

@@ -128,7 +128,8 @@ static enum tsm_offer_rank rank_of(const struct tsm_files *f, const struct tsm_f
         return TSM_OFFER_DAMAGED;
     if (v->lossy && !v->unlisted.n && atomic_load(&f->replicated))
         return TSM_OFFER_LOSSY;
-    if (item->lost || v->version < item->version || (item->id && v->id != item->id))
+    if (item->journal == TSM_JOURNAL_LOST || v->version < item->version ||
+        (item->id && v->id != item->id))
         return TSM_OFFER_LOST;
     if (v->unlisted.n)
         return TSM_OFFER_UNLISTED;

@@ -301,7 +301,8 @@ static bool all_descend(struct tsm_files *f)
     bool all = tsm_files_are_current(f);
     pthread_mutex_lock(&f->mutex);
     for (size_t i = 0; i < f->n && all; i++)
-        all = f->items[i]->cause ? !f->items[i]->lost : tsm_files_descend(f, f->items[i]);
+        all = f->items[i]->cause ? f->items[i]->journal == TSM_JOURNAL_TRUSTED
+                                 : tsm_files_descend(f, f->items[i]);
     pthread_mutex_unlock(&f->mutex);
     return all;
 }

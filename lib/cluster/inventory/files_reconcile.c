@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/inventory/files_impl.h"
@@ -254,7 +255,7 @@ static void note_exchanged(struct tsm_files *f, struct tsm_files_item *item, uin
     item->id = item->own = 0;
     item->version = atomic_load(&f->replicated);
     item->base = edit;
-    item->lost = false;
+    item->journal = TSM_JOURNAL_TRUSTED;
     pthread_mutex_unlock(&f->mutex);
     item->read_at = 0; /* a corrupt file may have stayed, if it has the listed digest */
 }
@@ -287,8 +288,10 @@ void tsm_files_reconcile(struct tsm_files *f, struct tsm_files_item *item, bool 
     pthread_mutex_lock(&f->mutex);
     uint64_t cut = item->cut, edit = item->edit, hash = item->hash;
     /* What the leader has made of the list becomes the next one. */
-    item->settled |= leads && item->base == edit && !item->cause && !item->lost;
-    if (!item->settled && !item->doubt)
+    if (item->match == TSM_MATCH_PENDING && leads && item->base == edit && !item->cause &&
+        item->journal == TSM_JOURNAL_TRUSTED)
+        tsm_files_set_match(item, TSM_MATCH_DONE);
+    if (item->match == TSM_MATCH_PENDING)
         tsm_buf_str(&bytes, tsm_buf_view(&item->agreed));
     s.first = !edit || (!item->base && item->shard <= f->old_shards);
     pthread_mutex_unlock(&f->mutex);
@@ -304,9 +307,12 @@ void tsm_files_reconcile(struct tsm_files *f, struct tsm_files_item *item, bool 
     if (item->cut == cut && item->edit == edit && item->hash == hash) {
         if (rc == TSM_OK)
             tsm_files_note_equal(item);
-        item->settled = rc == TSM_OK;
-        item->doubt |= rc == TSM_OK ? item->unsure != 0
-                                    : rc != TSM_ELOCKED && rc != TSM_EBUSY && rc != TSM_ENOSPC;
+        TSM_ASSERT(item->match != TSM_MATCH_DONE); /* Only this thread sets that state. */
+        if (rc == TSM_OK ? item->unsure != 0
+                         : rc != TSM_ELOCKED && rc != TSM_EBUSY && rc != TSM_ENOSPC)
+            tsm_files_set_match(item, TSM_MATCH_DOUBTED);
+        else if (rc == TSM_OK && item->match == TSM_MATCH_PENDING)
+            tsm_files_set_match(item, TSM_MATCH_DONE);
     }
     pthread_mutex_unlock(&f->mutex);
     tsm_snapshot_release(&s.own.list);

@@ -24,7 +24,7 @@ int tsm_files_begin(struct tsm_files *f, struct tsm_err *err)
     for (size_t i = 0; i < f->n; i++) { /* these lists were only the leader's folders */
         tsm_buf_release(&f->items[i]->agreed);
         f->items[i]->hash = 0;
-        f->items[i]->doubt = true;
+        tsm_files_set_match(f->items[i], TSM_MATCH_DOUBTED);
     }
     tsm_files_wake(f);
     pthread_mutex_unlock(&f->mutex);
@@ -77,7 +77,8 @@ static void agree_on(struct tsm_files *f, uint64_t index, uint64_t cut, struct t
     item->edit = tsm_files_have_begun(f) ? index : 0;
     item->hash = tsm_files_hash(s);
     item->cut = cut;
-    item->wanted = item->doubt = item->settled = false;
+    item->wanted = false;
+    tsm_files_set_match(item, TSM_MATCH_PENDING);
     if (item->own == item->hash)
         tsm_files_note_equal(item);
     else
@@ -128,8 +129,9 @@ int tsm_files_track(struct tsm_files *f, uint64_t shard, const char *folder,
     pthread_mutex_lock(&f->mutex);
     item = epoch == f->epoch ? tsm_files_find(f, shard) : NULL;
     if (item && lost) {
-        item->due |= !item->lost;
-        item->lost = true;
+        if (item->journal == TSM_JOURNAL_TRUSTED)
+            tsm_files_make_due(item);
+        item->journal = TSM_JOURNAL_LOST;
     } else if (item && item->id == id && item->version <= v->version) {
         item->id = v->id;
         item->version = v->version;
@@ -150,9 +152,10 @@ static void encode(struct tsm_files *f, const struct tsm_meta *m, struct tsm_buf
     tsm_pack_number(out, atomic_load(&f->replicated));
     for (size_t i = 0; i < f->n && f->items[i]->shard <= m->max_shard_id; i++) {
         const struct tsm_files_item *t = f->items[i];
-        const uint64_t numbers[NUMBERS] = {t->shard,  t->edit, t->hash,    t->base,
-                                           t->unsure, t->id,   t->version, t->lost};
-        if (!t->edit && !t->version && !t->lost)
+        const uint64_t numbers[NUMBERS] = {
+            t->shard,  t->edit, t->hash,    t->base,
+            t->unsure, t->id,   t->version, t->journal == TSM_JOURNAL_LOST};
+        if (!t->edit && !t->version && t->journal == TSM_JOURNAL_TRUSTED)
             continue;
         tsm_pack_text(out, tsm_str_of(t->db));
         tsm_pack_text(out, tsm_str_of(t->rp));
@@ -207,7 +210,7 @@ static bool restore_item(struct tsm_files *f, struct tsm_unpacker *u, bool own)
             &f->replicated)) { /* an installed snapshot has made an inventory for each shard */
         t->id = own ? numbers[ID] : 0;
         t->version = own ? numbers[VERSION] : numbers[VERSION] > 0;
-        t->lost = own && numbers[LOST];
+        t->journal = own && numbers[LOST] ? TSM_JOURNAL_LOST : TSM_JOURNAL_TRUSTED;
     }
     pthread_mutex_unlock(&f->mutex);
     /* Now, as the replay may add to it. */
@@ -215,7 +218,8 @@ static bool restore_item(struct tsm_files *f, struct tsm_unpacker *u, bool own)
     /* Another member's snapshot does not have the journal's id. */
     unknown |= !own && v.adopted && v.id != numbers[ID];
     pthread_mutex_lock(&f->mutex);
-    t->lost |= unknown && t->version;
+    if (unknown && t->version)
+        t->journal = TSM_JOURNAL_LOST;
     bool set_back = t->id && v.id == t->id && v.version < t->version;
     pthread_mutex_unlock(&f->mutex);
     /* The replay raises the journal's version, so that the next start would trust it again. */
