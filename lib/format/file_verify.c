@@ -86,13 +86,14 @@ static bool ascending(const struct tsm_values *c)
     return true;
 }
 
-/* The summary of a decoded block says what the block does. */
+/* The summary of a decoded block says what the block does, bit for bit. */
 static void check_summary(struct walk *w, size_t entry)
 {
     struct tsm_summary is, due;
     tsm_summarize(&w->values, 0, w->values.n, &due);
     if (!tsm_reader_summary(w->r, w->key, entry, &is))
         FAULT(w, TSM_VERIFY_SUMMARIES, "its summary is damaged or missing");
+    /* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison,cert-exp42-c,cert-flp37-c) */
     else if (memcmp(&is, &due, sizeof is) != 0)
         FAULT(w, TSM_VERIFY_SUMMARIES, "its summary is not that of its values");
 }
