@@ -4,17 +4,14 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "base/banned.h"
+#include "csv/text.h"
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
+#include "base/banned.h"
 
 static size_t count_digits(const char *p, const char *end)
 {
     const char *start = p;
-    while (p < end && is_digit(*p))
+    while (p < end && tsm_csv_is_digit(*p))
         p++;
     return (size_t)(p - start);
 }
@@ -38,7 +35,7 @@ static struct tsm_str group_mark(const char *p, const char *end, char decimal)
 static size_t copy_digits(const char **p, const char *end, struct tsm_csv_plain *out)
 {
     size_t n = 0;
-    for (; *p < end && is_digit(**p); n++)
+    for (; *p < end && tsm_csv_is_digit(**p); n++)
         out->text[out->n++] = *(*p)++;
     return n;
 }
@@ -118,9 +115,9 @@ static size_t significant(struct tsm_str s, char *out)
 {
     size_t n = 0, last = 0;
     for (size_t i = 0; i < s.n && s.p[i] != 'e' && s.p[i] != 'E'; i++) {
-        if (is_digit(s.p[i]) && (n || s.p[i] != '0'))
+        if (tsm_csv_is_digit(s.p[i]) && (n || s.p[i] != '0'))
             out[n++] = s.p[i];
-        last = is_digit(s.p[i]) && s.p[i] != '0' ? n : last;
+        last = tsm_csv_is_digit(s.p[i]) && s.p[i] != '0' ? n : last;
     }
     return last;
 }

@@ -24,6 +24,11 @@ bool tsm_csv_is_word(struct tsm_str s, const char *word);
 /* Whether a list of the options has the name, with or without a type. */
 bool tsm_csv_is_listed(struct tsm_str list, struct tsm_str name);
 
+static inline bool tsm_csv_is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
 static inline bool tsm_csv_is_letter(char c)
 {
     return (c | 0x20) >= 'a' && (c | 0x20) <= 'z';

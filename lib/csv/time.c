@@ -24,14 +24,9 @@ const char *tsm_csv_order_name(unsigned order)
 
 /* ---- pieces of text -------------------------------------------------------------------------- */
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 static bool at_digit(const struct cursor *c)
 {
-    return c->p < c->end && is_digit(*c->p);
+    return c->p < c->end && tsm_csv_is_digit(*c->p);
 }
 
 static bool take(struct cursor *c, char what)
@@ -718,7 +713,7 @@ enum tsm_csv_time_form tsm_csv_time_form(struct tsm_str s, bool *range)
         return TSM_CSV_TIME_NUMBER;
     bool one = take_one(&usual, s, &m);
     if (!one && !(m.orders && take_range(&usual, s, &m)))
-        return take_only_clock(s, &m) || (is_digit(s.p[0]) && take_range(NULL, s, &m))
+        return take_only_clock(s, &m) || (tsm_csv_is_digit(s.p[0]) && take_range(NULL, s, &m))
                    ? TSM_CSV_CLOCK
                    : TSM_CSV_NO_TIME;
     if (m.dotted && !(m.orders & TSM_CSV_DMY) && s.n < 8) /* 1.15.20 is rather a version */

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "csv/number.h"
 #include "csv/table.h"
+#include "csv/text.h"
 #include "csv/unit.h"
 #include "format/line_exact.h"
 #include "base/banned.h"
@@ -49,21 +50,16 @@ struct tsm_csv_tally {
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 /* "21.5 °C", "$12", "(5)", "5-", "1,23,456" */
 static bool is_number_and_more(struct tsm_str s)
 {
     size_t from = 0, to;
     while (from < s.n && from < 4 && strchr("$(-+ \xc2\xa3\xe2\x82\xac", s.p[from]))
         from++;
-    for (to = from; to < s.n && (is_digit(s.p[to]) || s.p[to] == '.' || s.p[to] == ',');)
+    for (to = from; to < s.n && (tsm_csv_is_digit(s.p[to]) || s.p[to] == '.' || s.p[to] == ',');)
         to++;
     for (size_t i = to; i < s.n; i++)
-        if (is_digit(s.p[i]))
+        if (tsm_csv_is_digit(s.p[i]))
             return false;
     return to > from && s.n - to <= 5 && tsm_csv_number_form(tsm_str(s.p + from, to - from));
 }
@@ -373,7 +369,7 @@ static void offer_nulls(const struct tsm_csv *csv, const struct tsm_csv_tally *n
     bool digits = false;
     for (size_t i = 0; i < n->ntexts && i < WORDS; i++)
         for (size_t at = 0; at < n->text[i].n; at++)
-            digits |= is_digit(n->text[i].p[at]);
+            digits |= tsm_csv_is_digit(n->text[i].p[at]);
     tsm_buf_puts(out, digits ? " to discard these values, give" : " if they mean no value, give");
     add_nulls(csv, out, n->text, n->ntexts);
 }

@@ -54,11 +54,6 @@ static void put_field(struct tsm_buf *out, struct tsm_str s)
     tsm_buf_byte(out, '"');
 }
 
-static int stop(struct tsm_err *err)
-{
-    return tsm_err_set(err, TSM_ESTOP, "the limit of rows is reached");
-}
-
 static bool is_full(const struct http_csv *c)
 {
     return c->w.opt.row_limit && c->rows >= c->w.opt.row_limit;
@@ -69,7 +64,7 @@ static int statement_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)
     struct http_csv *c = (struct http_csv *)s;
     (void)id;
     c->new_statement = true;
-    return is_full(c) ? stop(err) : TSM_OK;
+    return is_full(c) ? tsm_result_stop_at_limit(err) : TSM_OK;
 }
 
 /* "name,k=v" as line protocol escapes it; a tag without a value is left out. */
@@ -99,7 +94,7 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     struct http_csv *c = (struct http_csv *)s;
     struct tsm_buf *out = &c->w.out->buf;
     if (is_full(c))
-        return stop(err);
+        return tsm_result_stop_at_limit(err);
     tsm_buf_reset(&c->columns);
     for (size_t i = 0; i < head->ncolumns; i++) {
         tsm_buf_byte(&c->columns, ',');
@@ -147,7 +142,7 @@ static int write_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct ts
     struct tsm_buf *out = &c->w.out->buf;
     for (size_t row = 0; row < rows->n; row++) {
         if (is_full(c))
-            return stop(err);
+            return tsm_result_stop_at_limit(err);
         tsm_buf_str(out, tsm_buf_view(&c->prefix));
         for (size_t i = 0; i < c->w.head->ncolumns; i++) {
             tsm_buf_byte(out, ',');

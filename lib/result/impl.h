@@ -15,9 +15,8 @@ struct tsm_result_writer {
     const struct tsm_series_head *head; /* the series that is being written, or NULL */
 };
 
-/* Each function allocates its writer, and sets finish, release and the sink's functions. For
- * functions that it leaves NULL, the caller sets ones that do nothing. The first one is for TSV and
- * SHEET, too. */
+/* Each function allocates its writer, and sets finish, release and the sink's functions, as far
+ * as it needs them. The first one is for TSV and SHEET, too. */
 struct tsm_result_writer *tsm_result_csv_new(const struct tsm_result_options *opt);
 struct tsm_result_writer *tsm_result_json_new(const struct tsm_result_options *opt);
 struct tsm_result_writer *tsm_result_jsonl_new(const struct tsm_result_options *opt);
@@ -34,6 +33,11 @@ static inline enum tsm_chunking tsm_result_chunking(const struct tsm_result_writ
                                                     unsigned statement)
 {
     return w->opt.chunking ? w->opt.chunking(w->opt.ctx, statement) : TSM_CHUNK_ROWS;
+}
+
+static inline int tsm_result_stop_at_limit(struct tsm_err *err)
+{
+    return tsm_err_set(err, TSM_ESTOP, "the limit of rows is reached");
 }
 
 #endif

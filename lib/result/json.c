@@ -225,16 +225,11 @@ static void open_chunk(struct json *j)
 
 /* ---- the sink -------------------------------------------------------------------------------- */
 
-static int stop(struct tsm_err *err)
-{
-    return tsm_err_set(err, TSM_ESTOP, "the limit of rows is reached");
-}
-
 static int statement_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)
 {
     struct json *j = (struct json *)s;
     if (tsm_limit_reached(&j->limit))
-        return stop(err);
+        return tsm_result_stop_at_limit(err);
     j->statement = id;
     tsm_buf_reset(&j->messages);
     j->nmessages = 0;
@@ -324,7 +319,7 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     enum tsm_limit_says says = tsm_limit_series(&j->limit);
     if (says != TSM_LIMIT_WRITE) {
         j->partial = says == TSM_LIMIT_STOP_PARTIAL;
-        return stop(err);
+        return tsm_result_stop_at_limit(err);
     }
     if (is_chunked(j) && !(j->chunking == TSM_CHUNK_WHOLE && j->open)) {
         int rc = j->open ? close_chunk(j, true, err) : TSM_OK;
@@ -430,7 +425,7 @@ static int write_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct ts
             j->cut = true;
             j->partial = says == TSM_LIMIT_STOP_PARTIAL;
             if (says != TSM_LIMIT_SKIP)
-                return stop(err);
+                return tsm_result_stop_at_limit(err);
             continue;
         }
         int rc = make_room(j, err);

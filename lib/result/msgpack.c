@@ -217,16 +217,11 @@ static int close_chunk(struct msgpack_writer *m, bool more, struct tsm_err *err)
 
 /* ---- the sink -------------------------------------------------------------------------------- */
 
-static int stop(struct tsm_err *err)
-{
-    return tsm_err_set(err, TSM_ESTOP, "the limit of rows is reached");
-}
-
 static int statement_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)
 {
     struct msgpack_writer *m = (struct msgpack_writer *)s;
     if (tsm_limit_reached(&m->limit))
-        return stop(err);
+        return tsm_result_stop_at_limit(err);
     m->statement = id;
     m->chunking = tsm_result_chunking(&m->w, id);
     m->any_chunk = false;
@@ -243,7 +238,7 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     enum tsm_limit_says says = tsm_limit_series(&m->limit);
     if (says != TSM_LIMIT_WRITE) {
         m->partial = says == TSM_LIMIT_STOP_PARTIAL;
-        return stop(err);
+        return tsm_result_stop_at_limit(err);
     }
     if (m->w.opt.chunk_rows && m->chunking == TSM_CHUNK_ROWS && m->nseries) {
         int rc = close_chunk(m, true, err);
@@ -294,7 +289,7 @@ static int write_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct ts
             m->cut = true;
             m->partial = says == TSM_LIMIT_STOP_PARTIAL;
             if (says != TSM_LIMIT_SKIP)
-                return stop(err);
+                return tsm_result_stop_at_limit(err);
             continue;
         }
         if (m->w.opt.chunk_rows && m->chunking == TSM_CHUNK_ROWS &&

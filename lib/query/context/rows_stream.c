@@ -14,7 +14,6 @@ enum {
     HEAD = 5,            /* type and length of a frame */
     ROWS_MAX = 8192,     /* of a frame that is written */
     TEXT_MAX = 1 << 20,  /* bytes of strings in it, but for the last row's */
-    ZONE_MAX = 100,      /* bytes of a zone's name */
     FRAME_MAX = 1 << 30, /* of one that is read */
     HEADS_MAX = 1 << 24, /* tags, or columns, of a series that is read */
 };

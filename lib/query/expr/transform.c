@@ -108,19 +108,12 @@ static int add_elapsed(struct tsm_transform *base, const struct tsm_transform_po
     return TSM_OK;
 }
 
-static int end_nothing(struct tsm_transform *t, const struct tsm_transform_sink *out,
-                       struct tsm_err *err)
-{
-    (void)t, (void)out, (void)err;
-    return TSM_OK;
-}
-
 static const struct tsm_transform_class derivative = {sizeof(struct pair), pair_begin,
-                                                      add_derivative, end_nothing, NULL};
+                                                      add_derivative, NULL, NULL};
 static const struct tsm_transform_class difference = {sizeof(struct pair), pair_begin,
-                                                      add_difference, end_nothing, NULL};
+                                                      add_difference, NULL, NULL};
 static const struct tsm_transform_class elapsed_time = {sizeof(struct pair), pair_begin,
-                                                        add_elapsed, end_nothing, NULL};
+                                                        add_elapsed, NULL, NULL};
 
 /* ---- cumulative_sum -------------------------------------------------------------------------- */
 
@@ -148,7 +141,7 @@ static int add_running(struct tsm_transform *base, const struct tsm_transform_po
 }
 
 static const struct tsm_transform_class running_sum = {sizeof(struct running), running_begin,
-                                                       add_running, end_nothing, NULL};
+                                                       add_running, NULL, NULL};
 
 /* ---- moving_average -------------------------------------------------------------------------- */
 
@@ -206,14 +199,9 @@ static int add_moving(struct tsm_transform *base, const struct tsm_transform_poi
 }
 
 static const struct tsm_transform_class moving_average = {sizeof(struct moving), moving_begin,
-                                                          add_moving, end_nothing, moving_release};
+                                                          add_moving, NULL, moving_release};
 
 /* ---- count_hll ------------------------------------------------------------------------------- */
-
-static void begin_nothing(struct tsm_transform *t)
-{
-    (void)t;
-}
 
 /* A number is a sketch that sum_hll() has counted already. */
 static int add_sketch(struct tsm_transform *t, const struct tsm_transform_point *p,
@@ -227,8 +215,8 @@ static int add_sketch(struct tsm_transform *t, const struct tsm_transform_point 
     return TSM_OK;
 }
 
-static const struct tsm_transform_class sketch_count = {sizeof(struct tsm_transform), begin_nothing,
-                                                        add_sketch, end_nothing, NULL};
+static const struct tsm_transform_class sketch_count = {sizeof(struct tsm_transform), NULL,
+                                                        add_sketch, NULL, NULL};
 
 /* ---- all of them ----------------------------------------------------------------------------- */
 
@@ -289,7 +277,8 @@ void tsm_transform_free(struct tsm_transform *t)
 void tsm_transform_begin(struct tsm_transform *t)
 {
     t->n = 0;
-    t->class->begin(t);
+    if (t->class->begin)
+        t->class->begin(t);
 }
 
 int tsm_transform_add(struct tsm_transform *t, int64_t time, union tsm_num v, int64_t window_start,
@@ -305,5 +294,5 @@ int tsm_transform_end(struct tsm_transform *t, tsm_transform_emit *emit, void *c
                       struct tsm_err *err)
 {
     struct tsm_transform_sink out = {emit, ctx};
-    return t->class->end(t, &out, err);
+    return t->class->end ? t->class->end(t, &out, err) : TSM_OK;
 }

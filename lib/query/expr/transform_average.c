@@ -176,15 +176,8 @@ static int average_add(struct tsm_transform *base, const struct tsm_transform_po
     return TSM_OK;
 }
 
-static int average_end(struct tsm_transform *t, const struct tsm_transform_sink *out,
-                       struct tsm_err *err)
-{
-    (void)t, (void)out, (void)err;
-    return TSM_OK;
-}
-
 const struct tsm_transform_class tsm_transform_average = {sizeof(struct average), average_begin,
-                                                          average_add, average_end, NULL};
+                                                          average_add, NULL, NULL};
 
 /* ---- ratios over a ring of the latest points ------------------------------------------------- */
 
@@ -328,4 +321,4 @@ static int ratio_add(struct tsm_transform *base, const struct tsm_transform_poin
 }
 
 const struct tsm_transform_class tsm_transform_ratio = {sizeof(struct ratio), ratio_begin,
-                                                        ratio_add, average_end, ratio_release};
+                                                        ratio_add, NULL, ratio_release};

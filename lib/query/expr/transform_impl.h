@@ -20,14 +20,14 @@ struct tsm_transform_point {
 };
 
 /* The functions of one kind of transform. Its own struct begins with struct tsm_transform. It has
- * the size given here, and is zeroed first. */
+ * the size given here, and is zeroed first. Every function but add may be NULL. */
 struct tsm_transform_class {
     size_t size;
     void (*begin)(struct tsm_transform *t);
     int (*add)(struct tsm_transform *t, const struct tsm_transform_point *p,
                const struct tsm_transform_sink *out, struct tsm_err *err);
     int (*end)(struct tsm_transform *t, const struct tsm_transform_sink *out, struct tsm_err *err);
-    void (*release)(struct tsm_transform *t); /* NULL: nothing is held */
+    void (*release)(struct tsm_transform *t);
 };
 
 struct tsm_transform {

@@ -379,3 +379,18 @@ int tsm_plan_open(struct tsm_plan *p, struct tsm_query_ctx *q, const struct tsm_
     }
     return TSM_OK;
 }
+
+int tsm_plan_tag_keys(const struct tsm_plan *p, const struct tsm_regex *re,
+                      struct tsm_name_set *names, struct tsm_err *err)
+{
+    for (size_t u = 0; u < p->nunits; u++) {
+        for (size_t t = 0; t < p->units[u].ntags; t++) {
+            int m = re ? tsm_regex_match(re, p->units[u].tags[t], err) : 1;
+            if (m < 0)
+                return m;
+            if (m)
+                tsm_name_set_add(names, p->units[u].tags[t], 0);
+        }
+    }
+    return TSM_OK;
+}

@@ -204,6 +204,10 @@ static inline struct tsm_expected tsm_unit_expected(const struct tsm_unit *u, si
              : (struct tsm_expected){0};
 }
 
+/* Adds the tag keys that match re to names, or all of them if re is NULL. */
+int tsm_plan_tag_keys(const struct tsm_plan *p, const struct tsm_regex *re,
+                      struct tsm_name_set *names, struct tsm_err *err);
+
 size_t tsm_plan_bytes(const struct tsm_plan *p); /* memory held */
 
 #endif

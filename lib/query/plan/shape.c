@@ -190,22 +190,6 @@ static void add_top_columns(struct tsm_shaper *k)
     tsm_free(all);
 }
 
-static int add_tags(struct tsm_shaper *k, struct tsm_name_set *dimensions,
-                    const struct tsm_regex *re)
-{
-    for (size_t u = 0; u < k->p->nunits; u++) {
-        for (size_t i = 0; i < k->p->units[u].ntags; i++) {
-            struct tsm_str tag = k->p->units[u].tags[i];
-            int m = re ? tsm_regex_match(re, tag, k->err) : 1;
-            if (m < 0)
-                return m;
-            if (m)
-                tsm_name_set_add(dimensions, tag, 0);
-        }
-    }
-    return TSM_OK;
-}
-
 static int expand_dimensions(struct tsm_shaper *k)
 {
     struct tsm_name_set all = {0};
@@ -215,7 +199,8 @@ static int expand_dimensions(struct tsm_shaper *k)
         if (e->kind == TSM_EXPR_VAR)
             tsm_name_set_add(&all, e->u.var.name, 0);
         else
-            code = add_tags(k, &all, e->kind == TSM_EXPR_REGEX ? e->u.regex.re : NULL);
+            code = tsm_plan_tag_keys(k->p, e->kind == TSM_EXPR_REGEX ? e->u.regex.re : NULL, &all,
+                                     k->err);
     }
     k->p->dimensions = tsm_name_set_list(&all, k->a, &k->p->ndimensions);
     tsm_name_set_release(&all);

@@ -60,22 +60,6 @@ static bool set_type(void *ctx, const struct tsm_expr *e)
 
 /* ---- dimensions ------------------------------------------------------------------------------ */
 
-/* re NULL: adds all tags. */
-static int add_tags(struct tsm_name_set *l, const struct tsm_plan *p, const struct tsm_regex *re,
-                    struct tsm_err *err)
-{
-    for (size_t u = 0; u < p->nunits; u++) {
-        for (size_t t = 0; t < p->units[u].ntags; t++) {
-            int m = re ? tsm_regex_match(re, p->units[u].tags[t], err) : 1;
-            if (m < 0)
-                return m;
-            if (m)
-                tsm_name_set_add(l, p->units[u].tags[t], 0);
-        }
-    }
-    return TSM_OK;
-}
-
 static int find_dimensions(struct tsm_system_select *x, struct tsm_err *err)
 {
     struct tsm_name_set l = {0};
@@ -86,7 +70,7 @@ static int find_dimensions(struct tsm_system_select *x, struct tsm_err *err)
         if (e->kind == TSM_EXPR_VAR)
             tsm_name_set_add(&l, e->u.var.name, 0);
         else
-            rc = add_tags(&l, p, e->kind == TSM_EXPR_REGEX ? e->u.regex.re : NULL, err);
+            rc = tsm_plan_tag_keys(p, e->kind == TSM_EXPR_REGEX ? e->u.regex.re : NULL, &l, err);
     }
     p->dimensions = tsm_name_set_list(&l, &p->arena, &p->ndimensions);
     tsm_name_set_release(&l);

@@ -41,12 +41,6 @@ static int on_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
     return TSM_OK;
 }
 
-static int on_statement_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s;
-    return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
-}
-
 /* ---- names ----------------------------------------------------------------------------------- */
 
 static int begin_unit(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
@@ -230,7 +224,8 @@ static int ask(const struct tsm_select_source *s, struct tsm_run *r, enum tsm_qu
 {
     const struct tsm_remote_source *remote = (const struct tsm_remote_source *)s;
     struct listener k = {.r = r, .next = next};
-    k.sink = (struct tsm_sink){on_statement, begin_group, take_rows, NULL, on_statement_end, NULL};
+    k.sink = (struct tsm_sink){on_statement,           begin_group, take_rows, NULL,
+                               tsm_sink_fail_on_error, NULL};
     if (kind == TSM_ASK_STATES) {
         k.sink.series_begin = begin_state;
         k.sink.rows = take_state;
