@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "cli/server.h"
 #include "meta/meta_db.h"
+#include "store/compact/compaction_report.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/expiry_clock.h"
 #include "store/disk/neighbour.h"
@@ -260,27 +261,6 @@ static uint64_t first_bytes(const struct tsm_compact_shard *s, const struct tsm_
     return read;
 }
 
-static void add_figures(struct tsm_compact_totals *t, const struct tsm_compaction_figures *f)
-{
-    struct tsm_compaction_figures *to = &t->figures;
-    to->compactions += f->compactions;
-    to->inputs += f->inputs;
-    to->outputs += f->outputs;
-    to->moved += f->moved;
-    to->dropped += f->dropped;
-    to->copied += f->copied;
-    to->joined += f->joined;
-    to->merged += f->merged;
-    to->copied_bytes += f->copied_bytes;
-    to->joined_bytes += f->joined_bytes;
-    to->merged_bytes += f->merged_bytes;
-    to->read_bytes += f->read_bytes;
-    to->written_bytes += f->written_bytes;
-    to->points += f->points;
-    to->overwritten += f->overwritten;
-    to->deleted += f->deleted;
-}
-
 int tsm_compact_execute(struct tsm_compact_shard *s, const struct tsm_compaction *item,
                         struct tsm_err *err)
 {
@@ -294,7 +274,7 @@ int tsm_compact_execute(struct tsm_compact_shard *s, const struct tsm_compaction
         return rc;
     const struct tsm_compaction_figures *f = &s->run.figures;
     s->c->totals.flushed += first_bytes(s, item, f->read_bytes);
-    add_figures(&s->c->totals, f);
+    tsm_compaction_figures_add(&s->c->totals.figures, f);
     say_done(s->c, item, f);
     return TSM_OK;
 }

@@ -111,9 +111,9 @@ static bool take_values(struct cursor *c, uint32_t n, struct tsm_values *out)
     return true;
 }
 
-/* A walk over a record's content; v NULL only checks. */
+/* A walk over a record's content. */
 struct walk {
-    const struct tsm_wal_visitor *v;
+    struct tsm_wal_visitor v;  /* zeroed while a record is only checked */
     struct tsm_values *values; /* scratch */
     struct tsm_err *err;
     const char *cause; /* set when the content is malformed */
@@ -141,7 +141,7 @@ static int walk_write(struct walk *w, struct cursor c)
         tsm_values_reset(w->values, type, n);
         if (!take_values(&c, n, w->values))
             return malformed(w, "a value is cut short");
-        int rc = w->v ? w->v->write(w->v->ctx, key, w->values, w->err) : TSM_OK;
+        int rc = w->v.write ? w->v.write(w->v.ctx, key, w->values, w->err) : TSM_OK;
         if (rc)
             return rc;
     }
@@ -154,7 +154,7 @@ static int walk_delete(struct walk *w, struct cursor c)
         const uint8_t *newline = memchr(c.p, '\n', (size_t)(c.end - c.p));
         const uint8_t *end = newline ? newline : c.end;
         struct tsm_str key = tsm_str((const char *)c.p, (size_t)(end - c.p));
-        int rc = w->v ? w->v->remove(w->v->ctx, key, INT64_MIN, INT64_MAX, w->err) : TSM_OK;
+        int rc = w->v.remove ? w->v.remove(w->v.ctx, key, INT64_MIN, INT64_MAX, w->err) : TSM_OK;
         if (rc)
             return rc;
         c.p = newline ? newline + 1 : c.end;
@@ -172,7 +172,7 @@ static int walk_delete_range(struct walk *w, struct cursor c)
         struct tsm_str key;
         if (!take_u32(&c, &len) || !take_text(&c, len, &key))
             return malformed(w, "a key is cut short");
-        int rc = w->v ? w->v->remove(w->v->ctx, key, tmin, tmax, w->err) : TSM_OK;
+        int rc = w->v.remove ? w->v.remove(w->v.ctx, key, tmin, tmax, w->err) : TSM_OK;
         if (rc)
             return rc;
     }
@@ -245,6 +245,7 @@ static bool all_zero(const uint8_t *p, size_t len)
 }
 
 struct scan {
+    const char *path; /* for messages; NULL for a segment in memory */
     const struct tsm_wal_visitor *v;
     struct tsm_values values;
     struct tsm_buf content;
@@ -279,7 +280,7 @@ static const char *visit(struct scan *s, uint8_t kind, const uint8_t *p, size_t 
     struct walk w = {.values = &s->values, .err = s->err};
     if (walk_content(&w, kind, c))
         return w.cause;
-    w.v = s->v;
+    w.v = *s->v;
     *rc = walk_content(&w, kind, c);
     return NULL;
 }
@@ -328,13 +329,15 @@ static int pass_damage(struct scan *s, const uint8_t *p, size_t len, size_t at, 
                  : tsm_err_set(e, TSM_ECORRUPT, "offset %zu: %s", at, cause);
     if (*next < len && !is_record(s, p + *next, len - *next))
         *next = find_record(s, p, len, at + (zeros ? zeros : 1));
+    if (s->path)
+        rc = tsm_err_wrap(e, rc, "%s", s->path);
     return s->v->damage ? s->v->damage(s->v->ctx, e) : rc;
 }
 
-int tsm_influx_wal_scan(const uint8_t *p, size_t len, const struct tsm_wal_visitor *v,
-                        uint64_t *torn, struct tsm_err *err)
+static int scan_segment(const char *path, const uint8_t *p, size_t len,
+                        const struct tsm_wal_visitor *v, uint64_t *torn, struct tsm_err *err)
 {
-    struct scan s = {.v = v, .err = err};
+    struct scan s = {.path = path, .v = v, .err = err};
     int rc = TSM_OK;
     size_t at = 0;
     *torn = 0;
@@ -368,31 +371,10 @@ int tsm_influx_wal_scan(const uint8_t *p, size_t len, const struct tsm_wal_visit
     return rc;
 }
 
-/* The visitor's damage() with the path before the message. */
-struct with_path {
-    const struct tsm_wal_visitor *v;
-    const char *path;
-};
-
-static int path_write(void *ctx, struct tsm_str key, const struct tsm_values *values,
-                      struct tsm_err *err)
+int tsm_influx_wal_scan(const uint8_t *p, size_t len, const struct tsm_wal_visitor *v,
+                        uint64_t *torn, struct tsm_err *err)
 {
-    struct with_path *w = ctx;
-    return w->v->write(w->v->ctx, key, values, err);
-}
-
-static int path_remove(void *ctx, struct tsm_str key, int64_t tmin, int64_t tmax,
-                       struct tsm_err *err)
-{
-    struct with_path *w = ctx;
-    return w->v->remove(w->v->ctx, key, tmin, tmax, err);
-}
-
-static int path_damage(void *ctx, struct tsm_err *err)
-{
-    struct with_path *w = ctx;
-    int rc = tsm_err_wrap(err, TSM_ECORRUPT, "%s", w->path);
-    return w->v->damage ? w->v->damage(w->v->ctx, err) : rc;
+    return scan_segment(NULL, p, len, v, torn, err);
 }
 
 int tsm_influx_wal_read(const struct tsm_fs *fs, const char *path, const struct tsm_wal_visitor *v,
@@ -402,11 +384,8 @@ int tsm_influx_wal_read(const struct tsm_fs *fs, const char *path, const struct 
     struct tsm_buf bytes = {0};
     *torn = 0;
     int rc = tsm_fs_read_file(fs, path, MAX_SEGMENT, &bytes, err);
-    if (rc == TSM_OK) {
-        struct with_path w = {v, path};
-        struct tsm_wal_visitor wrapped = {&w, path_write, path_remove, path_damage};
-        rc = tsm_influx_wal_scan(bytes.data, bytes.len, &wrapped, torn, err);
-    }
+    if (rc == TSM_OK)
+        rc = scan_segment(path, bytes.data, bytes.len, v, torn, err);
     tsm_buf_release(&bytes);
     return rc;
 }

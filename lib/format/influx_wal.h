@@ -20,6 +20,7 @@
 #include "codec/values.h"
 #include "sys/fs.h"
 
+/* Each callback may be NULL. */
 struct tsm_wal_visitor {
     void *ctx;
     /* Gets values of one key, in any order of time. They are valid during the call. */

@@ -31,11 +31,6 @@ static const char *find_unescaped(const char *p, const char *end, char stop)
     return p < end ? p : end;
 }
 
-static int duplicate(struct tsm_err *err)
-{
-    return tsm_err_set(err, TSM_EPARSE, "duplicate tags");
-}
-
 static void add_measurement(struct tsm_buf *out, const char *p, const char *end)
 {
     for (const char *escape; (escape = memchr(p, '\\', (size_t)(end - p)));) {
@@ -107,7 +102,7 @@ int tsm_line_key(struct tsm_str raw_key, struct tsm_buf *out, struct tsm_err *er
     }
     int rc = TSM_OK;
     if (twice) {
-        rc = duplicate(err);
+        rc = tsm_err_set(err, TSM_EPARSE, "duplicate tags");
     } else if (raw_key.n > TSM_KEY_MAX) {
         rc = tsm_err_set(err, TSM_EPARSE, "max key length exceeded: %zu > %d", raw_key.n,
                          TSM_KEY_MAX);

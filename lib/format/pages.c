@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/pack.h"
 #include "base/banned.h"
 
 enum { DIGEST = 8 };
@@ -63,9 +64,7 @@ const uint8_t *tsm_pages_view(const struct tsm_pages *p, uint64_t from, uint64_t
 /* A whole page, or the last one. */
 static void end_page(struct tsm_page_writer *w)
 {
-    uint8_t digest[DIGEST];
-    tsm_put_be64(digest, XXH3_64bits(w->page.data, w->page.len));
-    tsm_buf_add(&w->digests, digest, sizeof digest);
+    tsm_pack_be64(&w->digests, XXH3_64bits(w->page.data, w->page.len));
     if (w->to)
         tsm_buf_add(&w->to->bytes, w->page.data, w->page.len);
     tsm_buf_reset(&w->page);

@@ -25,13 +25,8 @@ enum { PIECE = 64 << 10 };
 
 char *tsm_tombstone_path(const char *tsm_path)
 {
-    struct tsm_buf b = {0};
-    size_t n = strlen(tsm_path);
-    if (n > 4 && strcmp(tsm_path + n - 4, ".tsm") == 0)
-        n -= 4;
-    tsm_buf_add(&b, tsm_path, n);
-    tsm_buf_puts(&b, ".tombstone");
-    return tsm_buf_detach(&b, NULL);
+    size_t n = strlen(tsm_path) - (tsm_has_suffix(tsm_path, ".tsm") ? 4 : 0);
+    return tsm_asprintf("%.*s.tombstone", (int)n, tsm_path);
 }
 
 /* A range that starts at tmin, not before last, leaves no gap to it. */

@@ -5,18 +5,16 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/pack.h"
 #include "format/tombstone_impl.h"
 #include "base/banned.h"
 
 void tsm_tombstone_entry(struct tsm_buf *plain, struct tsm_str key, int64_t tmin, int64_t tmax)
 {
-    size_t size = TSM_TOMBSTONE_LENGTH + key.n + TSM_TOMBSTONE_RANGE;
-    uint8_t *p = tsm_buf_room(plain, size);
-    tsm_put_be32(p, (uint32_t)key.n);
-    memcpy(p + TSM_TOMBSTONE_LENGTH, key.p, key.n);
-    tsm_put_be64(p + TSM_TOMBSTONE_LENGTH + key.n, (uint64_t)tmin);
-    tsm_put_be64(p + TSM_TOMBSTONE_LENGTH + key.n + 8, (uint64_t)tmax);
-    plain->len += size;
+    tsm_pack_be32(plain, (uint32_t)key.n);
+    tsm_buf_str(plain, key);
+    tsm_pack_be64(plain, (uint64_t)tmin);
+    tsm_pack_be64(plain, (uint64_t)tmax);
 }
 
 int tsm_tombstone_pack(struct tsm_str plain, struct tsm_buf *member, struct tsm_err *err)

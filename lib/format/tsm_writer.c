@@ -19,6 +19,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/buf.h"
+#include "base/pack.h"
 #include "codec/block.h"
 #include "format/dense_index.h"
 #include "format/dense_summary.h"
@@ -126,24 +127,19 @@ void tsm_writer_origins(struct tsm_writer *w, const struct tsm_origin *origins, 
     tsm_buf_reset(&w->origins);
     if (n == 0)
         return;
-    uint8_t *p = tsm_buf_room(&w->origins, TSM_ORIGINS_SIZE + TSM_PART_SIZE + n * TSM_ORIGIN_SIZE);
-    memcpy(p, only ? TSM_ORIGINS_MAGIC : TSM_PART_MAGIC, 8);
-    tsm_put_be32(p + 8, (uint32_t)n);
-    w->origins.len = 12;
+    tsm_buf_add(&w->origins, only ? TSM_ORIGINS_MAGIC : TSM_PART_MAGIC, 8);
+    tsm_pack_be32(&w->origins, (uint32_t)n);
     if (!only) {
-        tsm_put_be32(p + 12, part.number);
-        tsm_put_be32(p + 16, part.last);
-        w->origins.len += TSM_PART_SIZE;
+        tsm_pack_be32(&w->origins, part.number);
+        tsm_pack_be32(&w->origins, part.last);
     }
-    for (size_t i = 0; i < n; i++, w->origins.len += TSM_ORIGIN_SIZE) {
-        p = w->origins.data + w->origins.len;
-        tsm_put_be32(p, origins[i].name.generation);
-        tsm_put_be32(p + 4, origins[i].name.level);
-        tsm_put_be64(p + 8, origins[i].size);
-        tsm_put_be64(p + 16, origins[i].digest);
+    for (size_t i = 0; i < n; i++) {
+        tsm_pack_be32(&w->origins, origins[i].name.generation);
+        tsm_pack_be32(&w->origins, origins[i].name.level);
+        tsm_pack_be64(&w->origins, origins[i].size);
+        tsm_pack_be64(&w->origins, origins[i].digest);
     }
-    tsm_put_be64(w->origins.data + w->origins.len, XXH3_64bits(w->origins.data, w->origins.len));
-    w->origins.len += 8;
+    tsm_pack_be64(&w->origins, XXH3_64bits(w->origins.data, w->origins.len));
 }
 
 void tsm_writer_plain(struct tsm_writer *w)
@@ -521,8 +517,7 @@ static int write_tail(struct tsm_writer *w, struct tsm_err *err)
     if (rc != TSM_OK)
         return rc;
     uint64_t index = w->file.size + w->origins.len + TSM_SEAL_SIZE;
-    tsm_put_be64(tsm_buf_room(&w->index.bytes, TSM_FOOTER_SIZE), index);
-    w->index.bytes.len += TSM_FOOTER_SIZE;
+    tsm_pack_be64(&w->index.bytes, index);
     uint8_t seal[TSM_SEAL_SIZE];
     memcpy(seal, TSM_SEAL_MAGIC, 8);
     tsm_put_be64(seal + 8, tsm_spool_digest(&w->index));

@@ -16,6 +16,7 @@
 
 #include "base/bytes.h"
 #include "base/num.h"
+#include "base/pack.h"
 #include "base/banned.h"
 
 #define MAGIC "TSMR"
@@ -199,18 +200,14 @@ enum { DELETE_HEAD = 16 };
 
 void tsm_wal_delete_begin(struct tsm_buf *payload, int64_t tmin, int64_t tmax)
 {
-    uint8_t head[DELETE_HEAD];
-    tsm_put_be64(head, (uint64_t)tmin);
-    tsm_put_be64(head + 8, (uint64_t)tmax);
     tsm_buf_reset(payload);
-    tsm_buf_add(payload, head, sizeof head);
+    tsm_pack_be64(payload, (uint64_t)tmin);
+    tsm_pack_be64(payload, (uint64_t)tmax);
 }
 
 void tsm_wal_delete_key(struct tsm_buf *payload, struct tsm_str tsm_key)
 {
-    uint8_t n[4];
-    tsm_put_be32(n, (uint32_t)tsm_key.n);
-    tsm_buf_add(payload, n, sizeof n);
+    tsm_pack_be32(payload, (uint32_t)tsm_key.n);
     tsm_buf_str(payload, tsm_key);
 }
 

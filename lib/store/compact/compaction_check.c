@@ -166,11 +166,6 @@ struct checking {
     struct tsm_err *err;
 };
 
-static void name_text(char out[TSM_NAME_MAX], struct tsm_file_name name)
-{
-    tsm_file_name_format(out, name, "");
-}
-
 static int find_inputs(struct checking *k)
 {
     const struct tsm_file_set *set = &k->v.set;
@@ -178,7 +173,7 @@ static int find_inputs(struct checking *k)
     for (size_t i = 0; i < k->c->ninputs; i++) {
         size_t at = tsm_file_set_find(set, k->c->inputs[i]);
         char text[TSM_NAME_MAX];
-        name_text(text, k->c->inputs[i]);
+        tsm_file_name_format(text, k->c->inputs[i], "");
         if (at == set->n)
             return tsm_err_set(k->err, TSM_ENOTFOUND, "%s: input %s is gone", set->dir, text);
         if (i > 0 && at <= k->last)
@@ -214,7 +209,7 @@ static int check_output_name(struct checking *k)
 {
     const struct tsm_compaction *c = k->c;
     char text[TSM_NAME_MAX];
-    name_text(text, c->output);
+    tsm_file_name_format(text, c->output, "");
     if (c->output.generation != c->inputs[0].generation)
         return tsm_err_set(k->err, TSM_EPARSE,
                            "output %s has not the lowest generation of the inputs", text);
@@ -240,7 +235,7 @@ static int broken(struct checking *k, const struct tsm_merge_set *m)
     char text[TSM_NAME_MAX];
     if (m->rule == TSM_RULE_UNREADABLE)
         return unreadable(k, m->file);
-    name_text(text, k->v.set.files[m->file].name);
+    tsm_file_name_format(text, k->v.set.files[m->file].name, "");
     const char *why = m->rule == TSM_RULE_LATE_BEFORE
                           ? "comes before an out-of-order file that is one"
                       : m->rule == TSM_RULE_ORDERED_OVERLAP
@@ -281,7 +276,7 @@ static int check_move(struct checking *k)
     const struct tsm_file_set *set = &k->v.set;
     const struct tsm_compaction *c = k->c;
     char text[TSM_NAME_MAX];
-    name_text(text, c->output);
+    tsm_file_name_format(text, c->output, "");
     if (k->first < set->nordered || c->ninputs != 1)
         return tsm_err_set(k->err, TSM_EPARSE, "only one file that is out of order can be moved");
     if (c->output.level != c->inputs[0].level || tsm_file_name_late(c->output) ||
@@ -306,7 +301,7 @@ static int check_move(struct checking *k)
             return unreadable(k, i);
     tsm_compaction_view_compare(&k->v);
     for (size_t i = 0; i < k->first; i++) {
-        name_text(text, set->files[i].name);
+        tsm_file_name_format(text, set->files[i].name, "");
         if (tsm_overlaps_get(&k->v.overlaps, k->first, i))
             return tsm_err_set(k->err, TSM_EPARSE, "the input overlaps file %s and cannot be moved",
                                text);
@@ -326,7 +321,7 @@ static int check_drop(struct checking *k)
             return unreadable(k, i);
         struct tsm_dead_blocks d = tsm_dead_blocks_count(k->v.set.files[i].reader);
         char text[TSM_NAME_MAX];
-        name_text(text, k->v.set.files[i].name);
+        tsm_file_name_format(text, k->v.set.files[i].name, "");
         if (d.dead < d.blocks)
             return tsm_err_set(k->err, TSM_EPARSE,
                                "file %s cannot be dropped: not everything in it is deleted", text);

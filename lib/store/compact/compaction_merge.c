@@ -17,6 +17,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "store/compact/compaction_key.h"
+#include "store/compact/compaction_report.h"
 #include "base/banned.h"
 
 enum {
@@ -192,17 +193,7 @@ static int write_blocks(struct writing *w, const struct tsm_out_blocks *out, str
 
 static void add_figures(struct writing *w, const struct tsm_out_blocks *out)
 {
-    struct tsm_compaction_figures *to = &w->m->figures;
-    const struct tsm_compaction_figures *from = &out->figures;
-    to->copied += from->copied;
-    to->joined += from->joined;
-    to->merged += from->merged;
-    to->copied_bytes += from->copied_bytes;
-    to->joined_bytes += from->joined_bytes;
-    to->merged_bytes += from->merged_bytes;
-    to->points += from->points;
-    to->overwritten += from->overwritten;
-    to->deleted += from->deleted;
+    tsm_compaction_figures_add(&w->m->figures, &out->figures);
     w->m->in_points += out->in_points;
     w->in_blocks += out->in_blocks;
 }

@@ -19,6 +19,17 @@ static const struct {
 };
 enum { RESULTS = sizeof results / sizeof *results };
 
+void tsm_compaction_figures_add(struct tsm_compaction_figures *to,
+                                const struct tsm_compaction_figures *from)
+{
+    uint64_t sums[FIGURES], numbers[FIGURES];
+    memcpy(sums, to, sizeof sums);
+    memcpy(numbers, from, sizeof numbers);
+    for (size_t i = 0; i < FIGURES; i++)
+        sums[i] += numbers[i];
+    memcpy(to, sums, sizeof sums);
+}
+
 void tsm_compaction_report(struct tsm_buf *out, int code, const char *message,
                            const struct tsm_compaction_figures *f)
 {

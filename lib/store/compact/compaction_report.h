@@ -12,6 +12,9 @@
 
 #include "store/compact/compaction_run.h"
 
+/* Adds each figure of `from` to that of `to`. */
+void tsm_compaction_figures_add(struct tsm_compaction_figures *to,
+                                const struct tsm_compaction_figures *from);
 /* code and message: of tsm_compaction_execute(). */
 void tsm_compaction_report(struct tsm_buf *out, int code, const char *message,
                            const struct tsm_compaction_figures *f);

@@ -15,6 +15,7 @@
 #include "store/compact/compaction_deletes.h"
 #include "store/compact/compaction_files.h"
 #include "store/compact/compaction_merge.h"
+#include "store/compact/compaction_report.h"
 #include "store/disk/data_dir.h"
 #include "store/read/scan.h"
 #include "meta/dense_guard.h"
@@ -151,21 +152,12 @@ static void add_figures(struct job *j)
 {
     struct tsm_compaction_run *run = j->run;
     struct tsm_compaction_figures *to = &run->figures;
-    const struct tsm_compaction_figures *from = &j->merge.figures;
     const struct tsm_merge_outputs *outputs = &j->merge.outputs;
     to->compactions++;
     to->inputs += j->c->ninputs;
     to->outputs += outputs->n;
-    to->copied += from->copied;
-    to->joined += from->joined;
-    to->merged += from->merged;
-    to->copied_bytes += from->copied_bytes;
-    to->joined_bytes += from->joined_bytes;
-    to->merged_bytes += from->merged_bytes;
     to->read_bytes += j->bytes;
-    to->points += from->points;
-    to->overwritten += from->overwritten;
-    to->deleted += from->deleted;
+    tsm_compaction_figures_add(to, &j->merge.figures);
     for (size_t i = 0; i < outputs->n; i++) {
         to->written_bytes += outputs->files[i].size;
         if (run->made)

@@ -11,9 +11,7 @@
 
 static char *path_next(const char *path)
 {
-    struct tsm_buf next = {0};
-    tsm_buf_printf(&next, "%s.next", path);
-    return tsm_buf_detach(&next, NULL);
+    return tsm_asprintf("%s.next", path);
 }
 
 bool tsm_holder_is_daemon(const char *holder)

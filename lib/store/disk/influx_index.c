@@ -2,6 +2,7 @@
 #include "store/disk/influx_index.h"
 
 #include "base/alloc.h"
+#include "base/num.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
@@ -42,11 +43,6 @@ static bool has(struct survey *s, const char *dir, const char *name)
     return s->fs->stat(s->fs->ctx, tsm_arena_printf(&s->arena, "%s/%s", dir, name), &st) == 0;
 }
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void add_lacking(struct survey *s, const char *shard)
 {
     TSM_GROW(s->lacking, s->n + 1, s->cap);
@@ -64,17 +60,17 @@ static void look_at_database(struct survey *s, const char *dir, const struct tsm
             for (size_t k = 0; k < g->nshards && !g->deleted_at; k++) {
                 char *shard = tsm_path_shard(dir, db->name, db->rps[i].name, g->shards[k]);
                 if (has(s, shard, INDEX))
-                    tsi1 = later(tsi1, g->shards[k]);
+                    tsi1 = tsm_max_u64(tsi1, g->shards[k]);
                 else if (has(s, shard, "fields.idx") || has(s, shard, "fields.idxl"))
-                    inmem = later(inmem, g->shards[k]);
+                    inmem = tsm_max_u64(inmem, g->shards[k]);
                 else if (tsm_fs_exists(s->fs, shard))
                     add_lacking(s, shard);
                 tsm_free(shard);
             }
         }
     s->n = inmem && !tsi1 ? first : s->n;
-    s->tsi1 = later(s->tsi1, tsi1);
-    s->inmem = later(s->inmem, inmem);
+    s->tsi1 = tsm_max_u64(s->tsi1, tsi1);
+    s->inmem = tsm_max_u64(s->inmem, inmem);
 }
 
 /* Whether influxd has run here. If not, no shard has to be looked at. */

@@ -53,10 +53,9 @@ static int take_lock(struct tsm_engine *e, struct tsm_err *err)
     int rc = tsm_fs_make_dirs(e->fs, e->dir, err);
     if (rc != TSM_OK)
         return rc;
-    struct tsm_buf name = {0};
-    tsm_buf_printf(&name, "%s, process %ld", e->holder, (long)getpid());
-    rc = tsm_data_lock(e->fs, e->dir, tsm_buf_cstr(&name), &e->lock, err);
-    tsm_buf_release(&name);
+    char *name = tsm_asprintf("%s, process %ld", e->holder, (long)getpid());
+    rc = tsm_data_lock(e->fs, e->dir, name, &e->lock, err);
+    tsm_free(name);
     return rc == TSM_OK && !e->daemon ? tsm_membership_check(e->fs, e->dir, err) : rc;
 }
 
@@ -66,10 +65,9 @@ static int take_lock(struct tsm_engine *e, struct tsm_err *err)
 static int settle_meta(struct tsm_engine *e, struct tsm_err *err)
 {
     char *meta = tsm_path_meta(e->dir);
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s.tmp", meta);
-    int rc = tsm_fs_remove(e->fs, tsm_buf_cstr(&path), err);
-    tsm_buf_release(&path);
+    char *path = tsm_asprintf("%s.tmp", meta);
+    int rc = tsm_fs_remove(e->fs, path, err);
+    tsm_free(path);
     if (rc == TSM_OK)
         rc = tsm_fs_sync_parent(e->fs, meta, err);
     if (rc == TSM_ENOTFOUND)

@@ -201,13 +201,6 @@ static int remove_segments(const struct taking *t, const char *dir, const struct
     return rc;
 }
 
-static int skip_write(void *ctx, struct tsm_str key, const struct tsm_values *values,
-                      struct tsm_err *err)
-{
-    (void)ctx, (void)key, (void)values, (void)err;
-    return TSM_OK;
-}
-
 static int skip_damage(void *ctx, struct tsm_err *err)
 {
     (void)ctx, (void)err;
@@ -218,8 +211,7 @@ static int skip_damage(void *ctx, struct tsm_err *err)
 static int apply_removals(struct taking *t, const char *dir, const struct tsm_names *names,
                           struct tsm_err *err)
 {
-    const struct tsm_wal_visitor visitor = {&t->removed, skip_write, tsm_log_deletes_add,
-                                            skip_damage};
+    const struct tsm_wal_visitor visitor = {&t->removed, NULL, tsm_log_deletes_add, skip_damage};
     uint64_t from = 0, torn;
     for (const char *name; (name = next_segment(names, &from));) {
         char *path = tsm_path_join(dir, name);

@@ -31,10 +31,9 @@ struct replay {
 
 static void warn(const struct replay *r, const char *format, const char *cause)
 {
-    struct tsm_buf message = {0};
-    tsm_buf_printf(&message, format, r->path, cause);
-    tsm_engine_warn(r->engine, tsm_buf_cstr(&message));
-    tsm_buf_release(&message);
+    char *message = tsm_asprintf(format, r->path, cause);
+    tsm_engine_warn(r->engine, message);
+    tsm_free(message);
 }
 
 /* ---- records --------------------------------------------------------------------------------- */
@@ -42,13 +41,12 @@ static void warn(const struct replay *r, const char *format, const char *cause)
 static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
 {
     struct replay *r = ctx;
-    struct tsm_buf message = {0};
     (void)line;
-    tsm_buf_printf(&message, "%s: record at offset %llu: %.*s: %s", r->path,
-                   (unsigned long long)r->offset, (int)(text.n < 200 ? text.n : 200), text.p,
-                   cause);
-    tsm_engine_warn(r->engine, tsm_buf_cstr(&message));
-    tsm_buf_release(&message);
+    char *message = tsm_asprintf("%s: record at offset %llu: %.*s: %s", r->path,
+                                 (unsigned long long)r->offset, (int)(text.n < 200 ? text.n : 200),
+                                 text.p, cause);
+    tsm_engine_warn(r->engine, message);
+    tsm_free(message);
 }
 
 static void write_points(struct replay *r)
@@ -306,11 +304,11 @@ static int replay_by_catalog(struct tsm_engine *e, struct tsm_engine_policy *p, 
 
 static int replay_policy(struct tsm_engine *e, struct tsm_engine_policy *p, struct tsm_err *err)
 {
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/wal/%.*s/%.*s", e->dir, (int)p->db.n, p->db.p, (int)p->rp.n, p->rp.p);
+    char *path = tsm_asprintf("%s/wal/%.*s/%.*s", e->dir, (int)p->db.n, p->db.p, (int)p->rp.n,
+                              p->rp.p);
     struct tsm_names names = {0};
-    int rc = tsm_fs_list(e->fs, tsm_buf_cstr(&path), &names, err);
-    tsm_buf_release(&path);
+    int rc = tsm_fs_list(e->fs, path, &names, err);
+    tsm_free(path);
     if (rc == TSM_ENOTFOUND)
         rc = TSM_OK; /* names is empty */
     else if (rc != TSM_OK && e->daemon)

@@ -332,14 +332,13 @@ static void begin_file(struct load *l, struct tsm_load_file *f)
 
 static void warn_of_database(struct load *l, struct tsm_str name)
 {
-    struct tsm_buf text = {0};
     if (!l->opt->warn || !l->opt->database.n || tsm_str_eq(name, l->opt->database))
         return;
-    tsm_buf_printf(&text,
-                   "%s names the database '%.*s' for its points: they go there, not to '%.*s'",
-                   l->file->name, (int)name.n, name.p, (int)l->opt->database.n, l->opt->database.p);
-    l->opt->warn(l->opt->ctx, tsm_buf_cstr(&text));
-    tsm_buf_release(&text);
+    char *text = tsm_asprintf(
+        "%s names the database '%.*s' for its points: they go there, not to '%.*s'", l->file->name,
+        (int)name.n, name.p, (int)l->opt->database.n, l->opt->database.p);
+    l->opt->warn(l->opt->ctx, text);
+    tsm_free(text);
 }
 
 static void obey(struct load *l, const struct mark *m)
@@ -461,15 +460,14 @@ static void hint_at_precision(struct load *l, const struct batch *b)
         return;
     const struct tsm_point *p = &b->points.points[b->points.n - 1];
     const char *name = likely_precision(p->time, l->opt->unit, b->piece.now);
-    struct tsm_buf text = {0};
     l->timed = true;
     if (!name || b->nmarks || l->named || b->points.points[0].time < p->time / 100)
         return;
-    tsm_buf_printf(&text,
-                   "%s: times as %lld are in 1970; if they mean others, say so with --precision %s",
-                   l->file->name, (long long)(p->time / l->opt->unit), name);
-    l->opt->csv_news(l->opt->ctx, TSM_CSV_HINT, tsm_buf_cstr(&text));
-    tsm_buf_release(&text);
+    char *text = tsm_asprintf(
+        "%s: times as %lld are in 1970; if they mean others, say so with --precision %s",
+        l->file->name, (long long)(p->time / l->opt->unit), name);
+    l->opt->csv_news(l->opt->ctx, TSM_CSV_HINT, text);
+    tsm_free(text);
 }
 
 /* Writes the piece, and reports its rejected lines. Of CSV it takes what has one header. */

@@ -208,13 +208,11 @@ static uint64_t digest_head(const struct tsm_load_reader *r, uint64_t text)
 
 static void warn_replaced(struct tsm_load_reader *r)
 {
-    struct tsm_buf message = {0};
-    tsm_buf_printf(&message,
-                   "%s is not the file that the checkpoint knows: it is loaded from its start",
-                   r->file->name);
+    char *message = tsm_asprintf(
+        "%s is not the file that the checkpoint knows: it is loaded from its start", r->file->name);
     if (r->opt->warn)
-        r->opt->warn(r->opt->ctx, tsm_buf_cstr(&message));
-    tsm_buf_release(&message);
+        r->opt->warn(r->opt->ctx, message);
+    tsm_free(message);
 }
 
 /* Looks whether the file is the one that was loaded in part. Its beginning goes to carry. */

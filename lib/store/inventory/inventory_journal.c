@@ -328,9 +328,7 @@ int tsm_inventory_change_id(struct tsm_inventory *v, struct tsm_err *err)
 
 static char *marker_path(const char *dir)
 {
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s%sraft/replicated", dir, tsm_inventory_separator(dir));
-    return tsm_buf_detach(&path, NULL);
+    return tsm_asprintf("%s%sraft/replicated", dir, tsm_inventory_separator(dir));
 }
 
 bool tsm_inventory_is_replicated(const struct tsm_fs *fs, const char *dir)

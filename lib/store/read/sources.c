@@ -94,11 +94,10 @@ static int list_both(const struct tsm_fs *fs, const char *dir, const char *tail,
     *out = (struct tsm_names){0};
     static const char *const tops[] = {"data", "wal"};
     for (size_t i = 0; i < 2; i++) {
-        struct tsm_buf path = {0};
         struct tsm_names l;
-        tsm_buf_printf(&path, "%s/%s%s", dir, tops[i], tail);
-        int r = list_dirs(fs, tsm_buf_cstr(&path), &l, err);
-        tsm_buf_release(&path);
+        char *path = tsm_asprintf("%s/%s%s", dir, tops[i], tail);
+        int r = list_dirs(fs, path, &l, err);
+        tsm_free(path);
         if (r != TSM_OK) {
             tsm_names_release(out);
             return r;
@@ -133,11 +132,10 @@ static int compare_sources(const void *a, const void *b)
 static int add_policy(const struct tsm_fs *fs, const char *dir, const char *db, const char *rp,
                       struct tsm_sources *s, struct tsm_err *err)
 {
-    struct tsm_buf tail = {0};
-    tsm_buf_printf(&tail, "/%s/%s", db, rp);
+    char *tail = tsm_asprintf("/%s/%s", db, rp);
     struct tsm_names l;
-    int r = list_both(fs, dir, tsm_buf_cstr(&tail), &l, err);
-    tsm_buf_release(&tail);
+    int r = list_both(fs, dir, tail, &l, err);
+    tsm_free(tail);
     if (r != TSM_OK)
         return r;
     struct tsm_str db_name = tsm_str_of(keep(s, db)), rp_name = tsm_str_of(keep(s, rp));
@@ -169,11 +167,10 @@ static bool is_wanted(const char *name, struct tsm_str filter)
 static int add_database(const struct tsm_fs *fs, const char *dir, const char *db, struct tsm_str rp,
                         struct tsm_sources *s, struct tsm_err *err)
 {
-    struct tsm_buf tail = {0};
-    tsm_buf_printf(&tail, "/%s", db);
+    char *tail = tsm_asprintf("/%s", db);
     struct tsm_names l;
-    int r = list_both(fs, dir, tsm_buf_cstr(&tail), &l, err);
-    tsm_buf_release(&tail);
+    int r = list_both(fs, dir, tail, &l, err);
+    tsm_free(tail);
     if (r != TSM_OK)
         return r;
     for (size_t i = 0; i < l.n && r == TSM_OK; i++)
