@@ -240,7 +240,7 @@ int tsm_wal_delete_read(struct tsm_str payload,
     int64_t tmin = (int64_t)tsm_get_be64((const uint8_t *)payload.p);
     int64_t tmax = (int64_t)tsm_get_be64((const uint8_t *)payload.p + 8);
     int rc = TSM_OK;
-    for (at = DELETE_HEAD; rc == TSM_OK && next_key(payload, &at, &key);)
+    for (at = DELETE_HEAD; each && rc == TSM_OK && next_key(payload, &at, &key);)
         rc = each(ctx, key, tmin, tmax, err);
     return rc;
 }

@@ -89,7 +89,8 @@ int tsm_wal_order_next(struct tsm_wal_order *o, uint64_t sequence, struct tsm_er
 /* The payload of a delete. */
 void tsm_wal_delete_begin(struct tsm_buf *payload, int64_t tmin, int64_t tmax);
 void tsm_wal_delete_key(struct tsm_buf *payload, struct tsm_str tsm_key);
-/* Calls each() for every key. TSM_ECORRUPT before the first call when the payload is damaged. */
+/* Calls each() for every key. TSM_ECORRUPT before the first call when the payload is damaged.
+ * If `each` is NULL, the payload is only checked. */
 int tsm_wal_delete_read(struct tsm_str payload,
                         int (*each)(void *ctx, struct tsm_str tsm_key, int64_t tmin, int64_t tmax,
                                     struct tsm_err *err),

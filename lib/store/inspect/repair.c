@@ -109,12 +109,6 @@ static int impossible(struct tsm_repair *r, const char *path, const struct tsm_e
 
 /* ---- the files of a shard -------------------------------------------------------------------- */
 
-static bool ends_with(const char *name, const char *suffix)
-{
-    size_t n = strlen(name), m = strlen(suffix);
-    return n > m && strcmp(name + n - m, suffix) == 0;
-}
-
 /* The folder of a file; allocated. */
 static char *parent_of(const char *path)
 {
@@ -246,11 +240,11 @@ static int repair_file(struct tsm_repair *r, const char *path, struct tsm_err *e
         rc = repair_log(r, dir, err); /* its neighbours have the sequence before and behind */
     else if (tsm_influx_wal_name(name, NULL))
         rc = repair_influx_segment(r, path, dir, err);
-    else if (ends_with(path, ".tombstone"))
+    else if (tsm_has_suffix(path, ".tombstone"))
         rc = repair_under(r, tsm_repair_tombstone, path, NULL, dir, err);
-    else if (ends_with(path, ".tsm"))
+    else if (tsm_has_suffix(path, ".tsm"))
         rc = repair_under(r, tsm_repair_tsm, path, NULL, dir, err);
-    else if (ends_with(path, ".tsm" TSM_TAIL_SUFFIX))
+    else if (tsm_has_suffix(path, ".tsm" TSM_TAIL_SUFFIX))
         rc = repair_under(r, tsm_repair_tail, path, NULL, dir, err);
     else /* any file can be taken for a damaged one */
         rc = tsm_err_set(
@@ -309,12 +303,13 @@ static int repair_folder(struct tsm_repair *r, const char *dir, struct tsm_err *
     for (size_t i = 0; i < l.n && rc == TSM_OK; i++) {
         struct tsm_str name = tsm_str_of(l.names[i]);
         bool ours = tsm_wal_name_parse(name, NULL);
-        bool other = ends_with(l.names[i], ".tsm") || ends_with(l.names[i], ".tombstone") ||
-                     ends_with(l.names[i], ".tsm" TSM_TAIL_SUFFIX) ||
+        bool other = tsm_has_suffix(l.names[i], ".tsm") ||
+                     tsm_has_suffix(l.names[i], ".tombstone") ||
+                     tsm_has_suffix(l.names[i], ".tsm" TSM_TAIL_SUFFIX) ||
                      tsm_influx_wal_name(name, NULL) || tsm_str_eq(name, TSM_STR("meta.db"));
         if (!other && (!ours || log))
             continue;
-        evicted |= ends_with(l.names[i], TSM_TAIL_SUFFIX);
+        evicted |= tsm_has_suffix(l.names[i], TSM_TAIL_SUFFIX);
         log |= ours; /* all of them at once */
         char *path = tsm_path_join(dir, l.names[i]);
         rc = repair_file(r, path, err);

@@ -50,18 +50,11 @@ static void chain_release(struct chain *c)
     tsm_points_release(&c->points);
 }
 
-static int ignore_delete(void *ctx, struct tsm_str key, int64_t tmin, int64_t tmax,
-                         struct tsm_err *err)
-{
-    (void)ctx, (void)key, (void)tmin, (void)tmax, (void)err;
-    return TSM_OK;
-}
-
 static int check_payload(struct chain *c, const struct tsm_wal_record *record, uint64_t *points,
                          struct tsm_err *err)
 {
     if (record->kind == TSM_WAL_DELETE)
-        return tsm_wal_delete_read(record->payload, ignore_delete, NULL, err);
+        return tsm_wal_delete_read(record->payload, NULL, NULL, err);
     tsm_points_reset(&c->points);
     int rc = tsm_batch_decode((const uint8_t *)record->payload.p, record->payload.n, &c->points,
                               err);
@@ -280,7 +273,7 @@ static int note_damage(void *ctx, struct tsm_err *err)
 static size_t influx_record(const uint8_t *p, size_t len, uint64_t *values)
 {
     struct counted counted = {0};
-    const struct tsm_wal_visitor visitor = {&counted, count_write, ignore_delete, note_damage};
+    const struct tsm_wal_visitor visitor = {&counted, count_write, NULL, note_damage};
     if (len < INFLUX_HEAD || p[0] < 1 || p[0] > 3 || tsm_get_be32(p + 1) == 0 ||
         tsm_get_be32(p + 1) > len - INFLUX_HEAD)
         return 0;
@@ -312,7 +305,7 @@ int tsm_repair_influx_segment(struct tsm_repair *r, const char *path, bool act, 
 {
     struct counted counted = {0};
     struct tsm_err failure = {0};
-    const struct tsm_wal_visitor visitor = {&counted, count_write, ignore_delete, NULL};
+    const struct tsm_wal_visitor visitor = {&counted, count_write, NULL, NULL};
     struct tsm_buf old = {0}, out = {0};
     uint64_t torn = 0;
     *damaged = false;

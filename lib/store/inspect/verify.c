@@ -37,12 +37,6 @@ static const char *base_name(const char *path)
     return slash ? slash + 1 : path;
 }
 
-static bool ends_with(const char *name, const char *suffix)
-{
-    size_t n = strlen(name), m = strlen(suffix);
-    return n > m && strcmp(name + n - m, suffix) == 0;
-}
-
 static bool is_segment(const char *name)
 {
     uint32_t id;
@@ -71,20 +65,6 @@ static int verify_tombstone(struct tsm_verify *v, const char *path, struct tsm_e
     return r == TSM_OK ? TSM_OK : tsm_verify_failure(v, &failure, err);
 }
 
-static int ignore_write(void *ctx, struct tsm_str key, const struct tsm_values *values,
-                        struct tsm_err *err)
-{
-    (void)ctx, (void)key, (void)values, (void)err;
-    return TSM_OK;
-}
-
-static int ignore_remove(void *ctx, struct tsm_str key, int64_t tmin, int64_t tmax,
-                         struct tsm_err *err)
-{
-    (void)ctx, (void)key, (void)tmin, (void)tmax, (void)err;
-    return TSM_OK;
-}
-
 /* A damaged record does not end the segment: the ones behind it are checked too. */
 struct segment {
     struct tsm_verify *v;
@@ -103,7 +83,7 @@ static int segment_damage(void *ctx, struct tsm_err *err)
 static int verify_segment(struct tsm_verify *v, const char *path, struct tsm_err *err)
 {
     struct segment s = {.v = v};
-    const struct tsm_wal_visitor visitor = {&s, ignore_write, ignore_remove, segment_damage};
+    const struct tsm_wal_visitor visitor = {&s, NULL, NULL, segment_damage};
     struct tsm_err failure = {0};
     uint64_t torn = 0;
     v->stats.segments++;
@@ -195,7 +175,7 @@ static void open_all(struct tsm_verify *v, const char *dir, const struct tsm_nam
 {
     s->files = tsm_calloc(l->n + 1, sizeof(struct tsm_reader *));
     for (size_t i = 0; i < l->n; i++) {
-        if (!ends_with(l->names[i], ".tsm"))
+        if (!tsm_has_suffix(l->names[i], ".tsm"))
             continue;
         char *path = tsm_path_join(dir, l->names[i]);
         open_file(v, path, s);
@@ -245,7 +225,7 @@ static int check_owner_of_tombstone(struct tsm_verify *v, const struct tsm_names
 /* Readers take what has such a name for a file of that kind, be it a directory. */
 static bool is_file_name(const char *name)
 {
-    return ends_with(name, ".tombstone") || is_segment(name) || is_own_segment(name) ||
+    return tsm_has_suffix(name, ".tombstone") || is_segment(name) || is_own_segment(name) ||
            strcmp(name, "meta.db") == 0;
 }
 
@@ -255,7 +235,7 @@ static int verify_other(struct tsm_verify *v, const struct tsm_names *l, const c
                         struct tsm_err *err)
 {
     const char *name = base_name(path);
-    if (ends_with(name, ".tombstone")) {
+    if (tsm_has_suffix(name, ".tombstone")) {
         int r = check_owner_of_tombstone(v, l, path, err);
         return r != TSM_OK ? r : verify_tombstone(v, path, err);
     }
@@ -263,7 +243,7 @@ static int verify_other(struct tsm_verify *v, const struct tsm_names *l, const c
         return verify_segment(v, path, err);
     if (strcmp(name, "meta.db") == 0)
         return verify_meta(v, path, err);
-    if (ends_with(name, ".tmp"))
+    if (tsm_has_suffix(name, ".tmp"))
         return tsm_verify_report(v, TSM_FINDING_NOTE, err,
                                  "%s: unfinished output, ignored by readers", path);
     if (was_set_aside(name))
@@ -314,7 +294,7 @@ static int verify_content(struct tsm_verify *v, const char *dir, const struct ow
     bool has_log = false;
     release_set(&set);
     for (size_t i = 0; i < l.n && r == TSM_OK; i++) {
-        if (ends_with(l.names[i], ".tsm") || tsm_data_is_foreign_in(v->fs, dir, l.names[i]))
+        if (tsm_has_suffix(l.names[i], ".tsm") || tsm_data_is_foreign_in(v->fs, dir, l.names[i]))
             continue;
         if (is_own_segment(l.names[i])) {
             has_log = true;
@@ -374,7 +354,7 @@ static bool has_points(const struct tsm_verify *v, const char *dir)
     for (size_t i = 0; i < l.n && !has; i++) {
         struct tsm_fs_stat st;
         char *path = tsm_path_join(dir, l.names[i]);
-        has = (ends_with(l.names[i], ".tsm") || is_segment(l.names[i]) ||
+        has = (tsm_has_suffix(l.names[i], ".tsm") || is_segment(l.names[i]) ||
                is_own_segment(l.names[i])) &&
               tsm_tail_stat(v->fs, path, &st) == 0 && st.size > 0;
         tsm_free(path);
@@ -574,7 +554,7 @@ static int verify_data_dir(struct tsm_verify *v, const char *dir, struct tsm_err
 static int verify_file(struct tsm_verify *v, const char *path, struct tsm_err *err)
 {
     const char *name = base_name(path);
-    if (ends_with(name, ".tombstone"))
+    if (tsm_has_suffix(name, ".tombstone"))
         return verify_tombstone(v, path, err);
     if (is_segment(name))
         return verify_segment(v, path, err);

@@ -72,13 +72,6 @@ static int check_points(struct log_check *c, struct tsm_str payload, struct tsm_
     return rc;
 }
 
-static int ignore_delete(void *ctx, struct tsm_str key, int64_t tmin, int64_t tmax,
-                         struct tsm_err *err)
-{
-    (void)ctx, (void)key, (void)tmin, (void)tmax, (void)err;
-    return TSM_OK;
-}
-
 static void check_record(struct log_check *c, const char *path, const struct tsm_wal_record *record)
 {
     struct tsm_err err;
@@ -86,7 +79,7 @@ static void check_record(struct log_check *c, const char *path, const struct tsm
         keep(c, &err, path, record);
     int rc = record->kind == TSM_WAL_POINTS
                  ? check_points(c, record->payload, &err)
-                 : tsm_wal_delete_read(record->payload, ignore_delete, NULL, &err);
+                 : tsm_wal_delete_read(record->payload, NULL, NULL, &err);
     if (rc != TSM_OK)
         keep(c, &err, path, record);
 }
