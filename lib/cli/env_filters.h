@@ -4,8 +4,8 @@
 
 #include "cli/options.h"
 
-/* Prints a line to stderr for each variable that chooses a database, a policy, a shard or a time,
- * unless an argument overrides it. operands: paths or URLs. */
+/* Warns on stderr of each environment variable that has set the database, policy, shard or time.
+ * $TSM_DB is reported only if an operand is a URL, or a data directory with other databases. */
 void tsm_warn_env_filters(const struct tsm_program *p, const char *const *operands, size_t n);
 
 #endif

@@ -15,8 +15,8 @@
         TSM_OPT_KEEP_RULE(k, weekly, "keep one generation for each of N weeks"), \
         TSM_OPT_KEEP_RULE(k, monthly, "keep one generation for each of N months")
 
-/* Sets keep->zone to the local time zone, which is never freed. Exits with status 2 if the command
- * line has a --keep option and is_backup is false. */
+/* If keep has a rule, sets keep->zone to the local time zone, which is never freed. Exits with
+ * status 2 if the command line has a --keep option and is_backup is false. */
 void tsm_keep_prepare(const struct tsm_program *p, struct tsm_keep *keep, bool is_backup);
 
 #endif

@@ -38,11 +38,13 @@ struct tsm_csv_keys {
 
 void tsm_csv_find_keys(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                        struct tsm_csv_keys *keys);
-/* Classifies a trimmed, non-empty cell. The column's name decides whether a number is a label. */
+/* Classifies a trimmed, non-empty cell. A whole number counts as a label, like most text, if the
+ * column's name suggests an id. The words true and false count as whole numbers. */
 enum tsm_csv_content tsm_csv_content(const struct tsm_csv_column *c, struct tsm_str cell);
-/* Returns a hash of the current row's series, using the columns that are tags so far. */
+/* Hashes the current row's cells in the columns that hold tags, measurement or field name. */
 uint64_t tsm_csv_series_of(const struct tsm_csv_scan *s);
-/* For a time read as UTC for lack of a zone, returns a zone in which it occurs twice, or NULL. */
+/* If the row's time was read as UTC, but lies in the hour that one of five common zones repeats
+ * when daylight saving time ends, returns that zone's name. Otherwise returns NULL. */
 const char *tsm_csv_repeating_zone(const struct tsm_csv_scan *s);
 
 /* ---- probe.c ---- */

@@ -47,7 +47,8 @@ bool tsm_csv_was_left_out(const struct tsm_csv_time_sample *s, size_t column);
 bool tsm_csv_is_time_part(const struct tsm_csv_table *t, size_t column);
 /* Returns true if a word of the text is in `words`, a lower-case list separated by spaces. */
 bool tsm_csv_has_word(struct tsm_str text, const char *words);
-/* Returns true if the text, up to a bracket, has some of `words` and otherwise only `fillers`. */
+/* Returns true if the text before any ( or [ has at least one of `words`, and its other words are
+ * all `fillers`. Both lists are separated by spaces. */
 bool tsm_csv_has_only(struct tsm_str text, const char *words, const char *fillers);
 bool tsm_csv_is_local(struct tsm_str name); /* true if a column's name indicates local time */
 int tsm_csv_this_year(const struct tsm_csv_time_sample *s);

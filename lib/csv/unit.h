@@ -21,7 +21,7 @@ struct tsm_csv_scale {
 
 /* Splits a trimmed cell into a number and a unit (any short word), or returns false. */
 bool tsm_csv_amount(struct tsm_str cell, struct tsm_csv_amount *out);
-/* Returns (30), 30- or (5%) with a leading minus, stored in `text`; for other cells, "". */
+/* Rewrites an accounting negative, (30) or 30-, as -30 in `text`. Returns "" for other cells. */
 struct tsm_str tsm_csv_debit(struct tsm_str cell, char text[TSM_NUM_MAX]);
 /* Returns a known unit without its prefix, such as W for kW, or "" for an unknown unit. */
 struct tsm_str tsm_csv_base_unit(struct tsm_str unit);

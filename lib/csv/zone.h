@@ -34,9 +34,11 @@ void tsm_csv_zones_free(struct tsm_csv_zones *zones); /* NULL is allowed */
 
 /* Parses a text that is expected to name a time zone. Returns false if the zone is unknown. */
 bool tsm_csv_zone_read(struct tsm_csv_zones *zones, struct tsm_str text, struct tsm_csv_meaning *m);
-/* Finds a zone among other words. Abbreviations count in capitals only, bare numbers not at all. */
+/* Finds a time zone within a longer text, or returns false. Ignores bare numbers, and lower-case
+ * abbreviations other than utc and gmt. */
 bool tsm_csv_zone_find(struct tsm_csv_zones *zones, struct tsm_str text, struct tsm_csv_meaning *m);
-/* Parses --time-zone, preferring tz database names. Returns TSM_EUSAGE if unknown or ambiguous. */
+/* Parses --time-zone, preferring tz database names. Returns TSM_EUSAGE for an unknown zone or an
+ * ambiguous word such as IST. An ambiguous phrase gets its first meaning. */
 int tsm_csv_zone_option(struct tsm_csv_zones *zones, const char *text, struct tsm_csv_zone *zone,
                         struct tsm_err *err);
 /* Gets the seconds east of UTC for a word such as CEST. Returns false if unknown or ambiguous. */

@@ -34,8 +34,8 @@ struct tsm_edit_series {
     struct tsm_str key; /* the series key, escaped as in line protocol */
     struct tsm_series names;
     struct tsm_edit_column *first, *last;
-    unsigned kind; /* the kind that this series' names have in the chunk's `fields` */
-    size_t stored; /* the number of values that the last comparison found in the database */
+    unsigned kind; /* a number that distinguishes this series' entries in the chunk's `fields` */
+    size_t stored; /* the number of this series' values that tsm_edit_match() last read */
 };
 
 /* A zeroed chunk is empty. A chunk copies all strings that are added to it. */
@@ -114,7 +114,7 @@ struct tsm_edit_lines {
 int tsm_edit_chunk_check(const struct tsm_edit_chunk *c, struct tsm_err *err);
 int tsm_edit_chunk_print(const struct tsm_edit_chunk *c, struct tsm_edit_lines l,
                          struct tsm_buf *out, struct tsm_err *err);
-/* Parses printed lines into the side TSM_BEFORE. Returns TSM_ECORRUPT for a bad line. */
+/* Parses line protocol into c's old values (TSM_BEFORE). Returns TSM_ECORRUPT for a bad line. */
 int tsm_edit_chunk_parse(struct tsm_edit_chunk *c, struct tsm_str lines, unsigned jobs,
                          struct tsm_err *err);
 

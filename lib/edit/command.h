@@ -26,7 +26,7 @@ enum tsm_edit_choice {
     TSM_EDIT_KEEP
 };
 
-/* The arrays of two are indexed by enum tsm_edit_side. All names end with a NUL. */
+/* Each array of two holds a name before and after the edit. All names end with a NUL. */
 struct tsm_edit_command {
     enum tsm_edit_command_kind verb;
     bool in_place; /* The command changes values, but no names. */
@@ -44,7 +44,8 @@ struct tsm_edit_command {
     struct tsm_str condition;
     const struct tsm_str *inputs; /* the sorted names of the fields to read */
     size_t ninputs;               /* If this is 0, all fields are read. */
-    struct tsm_str assignment;    /* set-field's operand, with ::field or ::tag after each name */
+    /* The text "FIELD = (EXPRESSION)" of set-field. Names in EXPRESSION end in ::field or ::tag. */
+    struct tsm_str assignment;
     struct tsm_ast where_tree, tree;
 };
 
@@ -56,7 +57,8 @@ static inline bool tsm_edit_changes_measurement(const struct tsm_edit_command *c
 /* Parses r, or returns TSM_EUSAGE. c borrows from r, and must be released even after an error. */
 int tsm_edit_command_parse(struct tsm_edit_command *c, const struct tsm_edit_arguments *r,
                            int64_t now, struct tsm_err *err);
-/* Resolves names to tags or fields. Returns TSM_EUSAGE or TSM_EQUERY for a wrong name. */
+/* Decides from the schema whether each name in c's condition and expression is a tag or a field.
+ * Returns TSM_EUSAGE or TSM_EQUERY for a name that cannot be used, or is a likely typo. */
 int tsm_edit_command_bind(struct tsm_edit_command *c, const struct tsm_typo_schema *schema,
                           struct tsm_err *err);
 void tsm_edit_command_release(struct tsm_edit_command *c);

@@ -4,7 +4,8 @@
 
 #include "edit/command.h"
 
-/* Returns a hash that depends neither on spelling nor on the clock, or 0 if r is invalid. */
+/* Hashes r's command, database, policy and condition, ignoring redundant parentheses, the notation
+ * of numbers and the current time. Returns 0 if r is invalid. */
 uint64_t tsm_edit_identity(const struct tsm_edit_arguments *r);
 /* Returns true if two set-field commands apply the same formula, each to its own field. */
 bool tsm_edit_assign_alike(const struct tsm_edit_command *a, const struct tsm_edit_command *b);

@@ -14,10 +14,10 @@ struct tsm_editor {
     struct tsm_edit_reader reader;
     struct tsm_edit_saved saved;
     const char *folder; /* the folder for a new saved file */
-    int64_t start;      /* the time of the first run: the command's now(), and its claim's id */
+    int64_t start;      /* when the edit first ran; serves as now() and as the edit's id */
     bool alone;         /* No other client can have changed the database since it was read. */
     bool rejected;      /* The database has permanently rejected a change. */
-    bool guarded;       /* This convert is guarded by a canary (query/change/canary.h). */
+    bool guarded;       /* This convert stops if it might write deleted values back. */
 };
 
 /* Returns the earliest timestamp that policy p will still accept in `margin` nanoseconds. */
@@ -35,9 +35,9 @@ static inline int64_t tsm_edit_oldest_pair(int64_t oldest, int64_t by)
     return oldest > INT64_MAX + by ? INT64_MAX : oldest - by;
 }
 
-/* Starts a new watch. An edit has a claim only while its saved file is unfinished, so the next run
- * ends a claim that a kill has left. convert blocks deletes, as they would miss the values that it
- * has yet to write back. */
+/* Has the store watch the edit's measurements for other clients' changes, except in a dry run.
+ * While the saved file shows an edit or undo in progress, this also blocks other edits. convert
+ * blocks deletes too, as they would miss the values that it has yet to write back. */
 static inline int tsm_edit_watch_canary(const struct tsm_editor *e, enum tsm_canary_step canary,
                                         struct tsm_err *err)
 {
@@ -55,7 +55,8 @@ static inline int tsm_edit_watch(const struct tsm_editor *e, struct tsm_err *err
     return tsm_edit_watch_canary(e, TSM_CANARY_NONE, err);
 }
 
-/* Ends the watch and the claim, and removes the canary. */
+/* Stops watching the edit's measurements, and unblocks other edits and deletes. For convert, also
+ * removes the marker file that detects deletes (query/change/canary.h). */
 static inline int tsm_edit_end_watch(const struct tsm_editor *e, struct tsm_err *err)
 {
     const struct tsm_edit_claim none = {(uint64_t)e->start, TSM_BLOCKS_NOTHING,
@@ -74,14 +75,15 @@ int tsm_edit_adopt_file(struct tsm_editor *e, struct tsm_err *err);
 
 /* gather.c: reads and checks the old points, and saves them unless this is a dry run. */
 int tsm_edit_gather(struct tsm_editor *e, struct tsm_err *err);
-/* Calls the store's prepare(), and reports its warning to the user. */
+/* Has the database check and prepare for a planned edit, and passes any warning to the user. */
 int tsm_edit_prepare(const struct tsm_editor *e, struct tsm_edit_plan plan, struct tsm_err *err);
 /* Counts the values that still have the old name or type, in e->result->left. */
 int tsm_edit_count_left(struct tsm_editor *e, struct tsm_err *err);
 
-/* apply.c: changes the database to the side `to` of each chunk in the verified saved file. */
+/* apply.c: executes (TSM_AFTER) or undoes (TSM_BEFORE) the edit in the verified saved file. */
 int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *err);
-/* Returns 1 if the database has some value of this side of the edit; else 0 or an error. */
+/* Returns 1 if the database has any of the edit's old (TSM_BEFORE) or new (TSM_AFTER) values, 0 if
+ * it has none, or a negative error. */
 int tsm_edit_find(struct tsm_editor *e, enum tsm_edit_side side, struct tsm_err *err);
 /* Returns the number of values that the chunks in [begin, end) change. */
 uint64_t tsm_edit_count(const struct tsm_editor *e, size_t begin, size_t end);
@@ -99,7 +101,7 @@ struct tsm_edit_earlier {
     struct tsm_edit_earlier *next;
     const char *path;
     struct tsm_str measurement, field; /* the edit's source; an empty field means all fields */
-    bool overlaps;          /* The edit left values in the field and time range of the new edit. */
+    bool overlaps;          /* It may have left values in the new edit's field and time range. */
     struct tsm_editor edit; /* Only `store`, `opt` and `start` are set until it is opened. */
 };
 /* results.c: opens and verifies the saved file of x, unless it is open. */
@@ -114,11 +116,13 @@ static inline bool tsm_edit_may_move(const struct tsm_edit_earlier *x, int64_t s
 }
 
 struct tsm_edit_search {
-    struct tsm_edit_reader *reader;           /* Only this reader's policies are searched. */
-    const struct tsm_edit_command *selection; /* a bound set-field; NULL selects everything */
-    struct tsm_edit_earlier *moves;           /* the edits that have moved or converted values */
+    struct tsm_edit_reader *reader; /* Only this reader's policies are searched. */
+    /* The search covers only the values that this set-field command would edit; if NULL, all. */
+    const struct tsm_edit_command *selection;
+    struct tsm_edit_earlier *moves; /* the edits that have moved or converted values */
 };
-/* Returns 1 if a selected value is a result of the set-field e; else 0 or an error. */
+/* Returns 1 if the stored values that q covers include one that the earlier set-field edit e has
+ * computed, 0 if they do not, or a negative error. */
 int tsm_edit_find_results(const struct tsm_edit_search *q, struct tsm_editor *e,
                           struct tsm_err *err);
 

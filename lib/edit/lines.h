@@ -4,7 +4,7 @@
 
 #include "format/line.h"
 
-/* Returns the length of the first lines that fit in `most` bytes, but at least of one line. */
+/* Returns the length of the whole lines in the first `most` bytes, doubling `most` if none fits. */
 size_t tsm_edit_batch_length(struct tsm_str lines, size_t most);
 
 /* tsm_edit_parse() parses lines with nanosecond times on `jobs` threads. take() gets the batches in
@@ -13,7 +13,7 @@ typedef int tsm_edit_points_fn(void *ctx, struct tsm_points *points, struct tsm_
 int tsm_edit_parse(struct tsm_str lines, int64_t now, unsigned jobs, tsm_edit_points_fn *take,
                    void *ctx, struct tsm_err *err);
 
-/* A tsm_reject_fn that keeps the first cause in a zeroed struct tsm_err, as TSM_EQUERY. */
+/* A callback for rejected lines. Keeps the first cause in `first`, a zeroed struct tsm_err. */
 void tsm_edit_reject(void *first, uint32_t line, struct tsm_str text, const char *cause);
 
 #endif

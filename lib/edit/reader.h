@@ -25,7 +25,8 @@ struct tsm_edit_reader {
 int tsm_edit_reader_open(struct tsm_edit_reader *r, const struct tsm_edit_store *store,
                          const char *database, const char *rp, struct tsm_err *err);
 void tsm_edit_reader_release(struct tsm_edit_reader *r);
-/* Calls tsm_edit_command_bind() with the database's schema, and sets each policy's `mixed`. */
+/* Queries the schema to resolve c's names to tags or fields. Sets `mixed` in each of r's policies
+ * in which a field of c's measurements has several types. */
 int tsm_edit_reader_bind(struct tsm_edit_reader *r, struct tsm_edit_command *c,
                          struct tsm_err *err);
 int tsm_edit_query(struct tsm_edit_reader *r, struct tsm_str text, tsm_row_fn *take, void *ctx,
@@ -47,7 +48,8 @@ struct tsm_edit_scan {
     void *ctx;
 };
 
-/* Reads a part, which must lie in one shard and have sorted fields. Its database may be unset. */
+/* Passes the stored values that `part` selects in r's database to scan's callbacks. The time range
+ * must lie in one shard, and the field names must be sorted. */
 int tsm_edit_scan(struct tsm_edit_reader *r, struct tsm_copier_part part,
                   const struct tsm_edit_scan *scan, struct tsm_err *err);
 
@@ -75,7 +77,7 @@ int tsm_edit_tally(struct tsm_edit_reader *r, struct tsm_copier_part part, struc
                    struct tsm_err *err);
 void tsm_edit_tally_release(struct tsm_edit_tally *t); /* The tally can be reused. */
 
-/* Returns the part that selects the measurement and field of one side of a command. */
+/* Returns a selection of c's source (TSM_BEFORE) or target (TSM_AFTER) measurement and field. */
 struct tsm_copier_part tsm_edit_part(const struct tsm_edit_command *c, enum tsm_edit_side side,
                                      struct tsm_str rp, int64_t from, int64_t to);
 

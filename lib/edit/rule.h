@@ -19,13 +19,13 @@ struct tsm_edit_rule {
     uint64_t values;  /* the running total of changed values */
 };
 
-/* Computes the side TSM_AFTER. The target's existing values need not be in the chunk yet.
- * field-to-tag removes the values that it does not change from the chunk. */
+/* Computes the chunk's new values from its old ones. Values already stored at the target need not
+ * be loaded yet. field-to-tag removes the values that it does not change from the chunk. */
 int tsm_edit_derive(struct tsm_edit_rule *r, struct tsm_edit_chunk *c, struct tsm_err *err);
 /* Resolves conflicts between the derived values and the target's existing values. */
 void tsm_edit_resolve(struct tsm_edit_rule *r, struct tsm_edit_chunk *c);
 
-/* Returns a field's type in a set like tsm_edit_rule.types, or TSM_NONE. */
+/* Returns a field's type, which `types` stores as the kind of its name, or TSM_NONE if absent. */
 enum tsm_type tsm_edit_type_in(const struct tsm_name_set *types, struct tsm_str field);
 
 #endif

@@ -39,7 +39,7 @@ struct tsm_edit_saved {
     uint64_t size;
     /* Chunks before `done` are edited, those from `reach` on are not, and the rest in part. */
     uint64_t done, reach;
-    uint64_t overwritten; /* tsm_edit_result.overwritten, counted since the phase began */
+    uint64_t overwritten; /* values skipped in this phase because other clients changed them */
     struct tsm_parameters request;
     uint64_t first_chunk;           /* the file offset of the first chunk */
     struct tsm_edit_entry *entries; /* the chunks, listed by tsm_edit_saved_verify() */
@@ -65,7 +65,7 @@ const char *tsm_edit_saved_get(struct tsm_edit_saved *s, const char *name);
 /* Empties the file, and writes the request. */
 int tsm_edit_saved_begin(struct tsm_edit_saved *s, struct tsm_str request, struct tsm_str database,
                          struct tsm_err *err);
-/* Formats a chunk's record in s->text, even without a file. For `types` see tsm_edit_rule. */
+/* Formats e, the target's field types and c's old values as a record in s->text, without I/O. */
 int tsm_edit_saved_print(struct tsm_edit_saved *s, const struct tsm_edit_entry *e,
                          const struct tsm_name_set *types, const struct tsm_edit_chunk *c,
                          unsigned jobs, struct tsm_err *err);

@@ -40,7 +40,8 @@ struct tsm_edit_store {
     int (*close)(void *ctx, struct tsm_err *err);
     /* Lists a policy's shards faster than tsm_copier_shards(). This callback may be NULL. */
     int (*shards)(void *ctx, struct tsm_str rp, struct tsm_copier_shards *out, struct tsm_err *err);
-    /* Checks the plan, and places its target. It needs no watch, and may append a warning. */
+    /* Checks an edit before it starts. In a cluster, assigns a new target measurement to the groups
+     * that hold the source. It needs no watch(), and may append a warning. */
     int (*prepare)(void *ctx, const struct tsm_edit_plan *plan, struct tsm_buf *warning,
                    struct tsm_err *err);
 };

@@ -50,7 +50,8 @@ void tsm_file_check_release(struct tsm_file_check *c);
 /* Calls tsm_file_verify() for a caller that needs only the first fault. */
 int tsm_file_first_fault(const struct tsm_fs *fs, const char *path, unsigned parts,
                          struct tsm_err *err);
-/* Returns true if a data file's structure or a checksum is wrong, but false if open() fails. */
+/* Returns true if a data file's index, optional sections or block checksums are corrupt. Other
+ * errors, such as a failed open(), give false. */
 bool tsm_file_has_damage(const struct tsm_fs *fs, const char *path);
 
 /* Appends text with control characters as \xNN. */

@@ -4,7 +4,8 @@
 
 #include "format/tsm_reader.h"
 
-/* Prefetches the type of key i, and the index entry and summary of its last block. */
+/* Prefetches the type of key i, and the index entry and summary of its last block, into the CPU
+ * cache. Does nothing for a dense file, a file without summaries, or the last key. */
 void tsm_reader_warm_last(const struct tsm_reader *r, size_t i);
 
 #endif

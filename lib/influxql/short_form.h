@@ -27,7 +27,7 @@ struct tsm_expr *tsm_short_form_expand(struct tsm_arena *a, struct tsm_short_for
 /* These return true if e is, or the query contains, a result of tsm_short_form_expand(). */
 bool tsm_expr_is_short_form(const struct tsm_expr *e);
 bool tsm_ast_has_short_form(const struct tsm_ast *ast);
-/* Returns x if e is the expansion of `x BETWEEN a AND b`, and NULL otherwise. */
+/* Returns x if e is the expansion of `x [NOT] BETWEEN a AND b`, and NULL otherwise. */
 const struct tsm_expr *tsm_between_subject(const struct tsm_expr *e);
 
 #endif

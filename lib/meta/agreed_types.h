@@ -42,8 +42,8 @@ bool tsm_types_have_field(struct tsm_str table, const struct tsm_type_span *of);
 
 /* Returns true if the groups' feature versions let the map record this measurement's types. */
 bool tsm_types_are_mapped(const struct tsm_group_map *map, const struct tsm_placement *p);
-/* Applies a TSM_MAP_TYPES edit. Returns TSM_EMOVED if the edit is outdated, and TSM_EQUERY if its
- * table is malformed or too large. */
+/* Replaces a measurement's field types in the cluster map with those in e. Returns TSM_EMOVED if e
+ * is based on an outdated map, and TSM_EQUERY if its types are malformed or too large. */
 int tsm_types_edit(struct tsm_meta *m, const struct tsm_map_edit *e, uint64_t index,
                    struct tsm_err *err);
 /* These clear the recorded types, for when groups may hold values that the map has not admitted.

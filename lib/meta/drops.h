@@ -11,7 +11,7 @@ void tsm_drops_note(struct tsm_meta *m, struct tsm_str database, struct tsm_str 
 /* Returns TSM_EMOVED if a group has yet to confirm a drop of this database or policy. */
 int tsm_drops_check(const struct tsm_meta *m, struct tsm_str database, struct tsm_str rp,
                     struct tsm_err *err);
-/* Applies a TSM_MAP_CONFIRM edit, by which a group confirms its drops. */
+/* Clears the unconfirmed drops of the group e->group, if e->after is the index of its last drop. */
 void tsm_drops_confirm(struct tsm_group_map *map, const struct tsm_map_edit *e);
 
 #endif

@@ -4,14 +4,14 @@
 
 #include "meta/meta_db.h"
 
-/* These files are in DIR/meta. raft-position shows that the folders have a raft log
- * (cluster/recovery/folders.h). tsm_meta_save() creates raft-bypassed if that log is absent, and so
- * may have entries to replay. */
+/* These files are in DIR/meta. raft-position shows that the data belongs to a raft log
+ * (cluster/recovery/folders.h). If it exists but DIR/raft does not, tsm_meta_save() creates
+ * raft-bypassed, to record that the catalog was changed without that log. */
 #define TSM_META_POSITION "/raft-position"
 #define TSM_META_BYPASSED "/raft-bypassed"
 
-/* Saves the catalog like tsm_meta_save(), but succeeds even if the link of meta/dense_guard.h
- * cannot be created. Without the link, no new file is dense. */
+/* Saves the catalog like tsm_meta_save(), but succeeds even if it cannot create the link that must
+ * exist before files are written in the dense format (meta/dense_guard.h). */
 int tsm_meta_save_agreed(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m,
                          struct tsm_err *err);
 /* Adds a shard to a shard group that has none, as a restore by InfluxDB may leave it. */

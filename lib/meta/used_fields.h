@@ -14,7 +14,8 @@ void tsm_used_fields_put(struct tsm_buf *list, struct tsm_str measurement, struc
 bool tsm_used_fields_next(struct tsm_str *list, struct tsm_str *measurement, struct tsm_str *field);
 /* Appends each pair of `list` that `known` lacks, once. Returns false if `list` is malformed. */
 bool tsm_used_fields_missing(struct tsm_str known, struct tsm_str list, struct tsm_buf *out);
-/* Adds to a database's used fields. Returns TSM_EQUERY for an unknown database or a bad list. */
+/* Records in the catalog that deletes have used the (measurement, field) pairs in `list`. Returns
+ * TSM_EQUERY for an unknown database or a malformed list. */
 int tsm_meta_use_fields(struct tsm_meta *m, struct tsm_str database, struct tsm_str list,
                         struct tsm_err *err);
 

@@ -6,7 +6,7 @@
 
 /* The numbers of both enums appear in requests and log entries, so they must not change. */
 enum tsm_edit_blocks { TSM_BLOCKS_NOTHING, TSM_BLOCKS_EDITS, TSM_BLOCKS_EDITS_AND_DELETES };
-/* What a watch does with the canary of its edit (query/change/canary.h). */
+/* The action on an edit's canary: a marker file that deletes remove, so that the edit notices. */
 enum tsm_canary_step { TSM_CANARY_NONE, TSM_CANARY_SET, TSM_CANARY_CHECK, TSM_CANARY_REMOVE };
 
 struct tsm_edit_claim {

@@ -12,7 +12,8 @@ enum { TSM_SHARDS_ID, TSM_SHARDS_DB, TSM_SHARDS_RP, TSM_SHARDS_START = 4, TSM_SH
 /* Returns the string in a cell, or an empty string if the column has another type. */
 struct tsm_str tsm_forecast_text(const struct tsm_cells *column, size_t row);
 
-/* Returns true if the statement drops a database, policy or shard, or sets a finite retention. */
+/* Returns true for a DROP of a database, retention policy or shard, and for an ALTER RETENTION
+ * POLICY that sets a finite duration. */
 bool tsm_forecast_applies(const struct tsm_statement *st);
 /* Returns true if the statement removes the shard of this row, or lets it expire earlier. *when is
  * set to the time of the removal, which is `now` or later. */

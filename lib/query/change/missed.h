@@ -4,8 +4,8 @@
 
 #include "sys/fs.h"
 
-/* Applies the missed deletes to all stale files (store/inventory/inventory.h) in the shard's
- * folder. Takes the shard's locks, so a daemon may be running. */
+/* Applies to each data file in the shard's folder the deletes that it missed while damaged, unless
+ * its tombstone file is not intact. Takes the shard's locks, so a daemon may be running. */
 int tsm_missed_deletes_apply(const struct tsm_fs *fs, const char *folder, uint64_t shard,
                              const char *holder, struct tsm_err *err);
 

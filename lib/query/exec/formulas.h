@@ -49,7 +49,7 @@ struct tsm_calculator; /* evaluates formulas; each thread needs its own */
 /* Creates a calculator for r's formulas. The series of r's plan must have been listed. */
 struct tsm_calculator *tsm_calculator_new(const struct tsm_run *r);
 void tsm_calculator_free(struct tsm_calculator *c); /* NULL is allowed */
-/* Returns a flag per field of the plan, set if the formula needs it (tsm_row_reader_start()). */
+/* Returns a flag per field of the plan, set if the formula or the outer condition reads it. */
 const bool *tsm_calculator_wanted(const struct tsm_calculator *c, size_t formula);
 /* Evaluates a formula on a row reader's batch. Reduces b->t and b->n to the rows, possibly none,
  * that pass the condition and have a value. b->t and *values are valid until the next call. Fails

@@ -26,8 +26,8 @@ struct tsm_interval_bounds {
     bool filters; /* the plan's row filters need not run: each piece's `passes` is their result */
 };
 
-/* Returns the typical length of a piece in nanoseconds, or 0 if the SELECT needs no table because a
- * division finds its intervals. The plan's series must have been listed. */
+/* Returns the typical nanoseconds between changes of r's GROUP BY interval or date parts, or 0 if
+ * plain division finds the intervals. The plan's series must have been listed. */
 int64_t tsm_interval_bounds_step(const struct tsm_run *r);
 /* Fills a zeroed table for [tmin, tmax], where tsm_windows_tile() must hold. */
 int tsm_interval_bounds_make(struct tsm_interval_bounds *b, const struct tsm_run *r, int64_t tmin,

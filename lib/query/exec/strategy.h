@@ -40,7 +40,7 @@ bool tsm_strategy_allows(const struct tsm_run *r, enum tsm_strategy s);
 bool tsm_strategy_note(const struct tsm_run *r, enum tsm_strategy s, bool ran);
 /* Returns the names in a mask, separated by commas, or "none". */
 const char *tsm_strategy_names(struct tsm_arena *a, unsigned mask);
-/* For shard pruning: returns true if r needs only the first or last rows of each group. */
+/* Returns true if shards may be skipped once each group's first or last rows have been found. */
 bool tsm_needs_only_ends(const struct tsm_run *r);
 
 #endif

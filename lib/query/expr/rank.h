@@ -35,7 +35,7 @@ bool tsm_rank_skips(const struct tsm_rank *r, const struct tsm_summary *s);
 /* Counts this pass's numbers within its value range: all of them in a first pass without guess. */
 uint64_t tsm_rank_count(const struct tsm_rank *r);
 /* Ends a pass and narrows the value range. `at` is the zero-based rank, the same in every pass.
- * Returns false if there is no such rank, or if the numbers differed from the previous pass. */
+ * Returns false if there is no such rank, or if the count in the range changed between passes. */
 bool tsm_rank_narrow(struct tsm_rank *r, uint64_t at);
 /* Fills *found and returns true if the value is known; false means that another pass is needed. If
  * found->located is still false, one more pass finds the value's time and series. */
@@ -43,7 +43,8 @@ bool tsm_rank_result(const struct tsm_rank *r, struct tsm_rank_found *found);
 
 /* Sets *at to the index of a percentile in n sorted values. Returns false if out of range. */
 bool tsm_percentile_at(size_t n, double percentile, size_t *at);
-/* Returns the least positive count for which tsm_percentile_at() succeeds or fails as for n. */
+/* Returns how many copies of a percentile's value can replace n values: the shortest non-empty list
+ * in which the percentile's index is in range exactly if it is for n values. */
 size_t tsm_percentile_copies(size_t n, double percentile);
 
 #endif

@@ -26,11 +26,12 @@ struct tsm_plan_needs {
                  uint64_t enough, uint64_t *rows, struct tsm_err *err);
 };
 
-/* tsm_plan_list_units() calls list() to set a unit's series, and keeps those p->needs requires. */
+/* tsm_plan_list_units() reduces p's units (one measurement in one shard) to those that the query
+ * needs. It calls list() to fill in the series of each unit that it examines. */
 typedef int tsm_unit_list_fn(void *ctx, struct tsm_unit *u);
 int tsm_plan_list_units(struct tsm_plan *p, tsm_unit_list_fn *list, void *ctx, struct tsm_err *err);
 
-/* Adds the units that tsm_plan_open() has left out. */
+/* If tsm_plan_open() has skipped shards, adds their measurements to p->units. */
 int tsm_plan_complete(struct tsm_plan *p, struct tsm_err *err);
 
 #endif

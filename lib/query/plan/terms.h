@@ -9,7 +9,7 @@ struct tsm_terms {
     size_t n, cap;
 };
 
-/* Splits e at each AND and appends the terms to t. e may be NULL. */
+/* Appends the operands of e's top-level ANDs to t, or else e itself. A NULL e adds nothing. */
 void tsm_terms_add(struct tsm_terms *t, const struct tsm_expr *e);
 /* Returns the terms joined by AND, or NULL if there are none, and releases t. */
 struct tsm_expr *tsm_terms_join(struct tsm_terms *t, struct tsm_arena *a);

@@ -16,7 +16,8 @@ void tsm_unit_cache_free(struct tsm_unit_cache *c); /* NULL is allowed */
 /* Returns the cache slot for u's fields, which holds NULL until the caller fills it. The cache
  * frees the content. The slot is valid until the next lookup. u's series must not be listed yet. */
 struct tsm_unit_field **tsm_unit_cache_fields(struct tsm_unit_cache *c, const struct tsm_unit *u);
-/* Like tsm_unit_cache_fields(), for the series that match a condition, printed with its types. */
+/* Returns the cache slot for u's series that match `condition`, printed with types, in `period`. It
+ * holds NULL until filled, and is valid until the next lookup. The cache frees the content. */
 struct tsm_choice **tsm_unit_cache_choice(struct tsm_unit_cache *c, const struct tsm_unit *u,
                                           struct tsm_str condition, struct tsm_period period);
 

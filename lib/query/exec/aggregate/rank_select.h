@@ -10,15 +10,16 @@
 
 #include "query/exec/shards/shards_fold.h"
 
-/* Selects among the values that k has in memory. Returns false and does nothing if selection would
- * be no faster, or if the result depends on how influxd's sort orders equal values. */
+/* Finds the percentile or median of k's loaded values, and appends to `to` a few values that give
+ * the same result. Returns false and does nothing if the caller must sort instead: for example with
+ * GROUP BY time(), for few values, or if the order of equal values matters. */
 bool tsm_agg_rank_select_loaded(const struct tsm_agg_reducer *k, struct tsm_agg_state *to,
                                 struct tsm_agg_origin **origins);
 
 /* Returns true if tsm_agg_rank_select() supports this call and group of the plan. */
 bool tsm_agg_can_rank_select(const struct tsm_agg *a, size_t call, uint32_t group);
-/* Selects among values that do not fit into memory, by reading the shards several times for each
- * interval. Among points with equal values, the earliest is chosen. */
+/* Finds each interval's percentile or median in several passes over the shards, and appends to `to`
+ * a few values that give the same result. Among equal values, the earliest is chosen. */
 int tsm_agg_rank_select(const struct tsm_agg *a, size_t call, uint32_t group,
                         struct tsm_agg_state *to, struct tsm_agg_origin **origins,
                         struct tsm_err *err);

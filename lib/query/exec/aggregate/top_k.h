@@ -8,7 +8,7 @@
 #include "query/exec/aggregate/top_bottom.h"
 #include "query/expr/value_sort.h"
 
-/* The candidates of one interval, for distinct() or a call with `best` set. Zero it before use. */
+/* The state of top(), bottom() or distinct() for one GROUP BY interval. Zero it before use. */
 struct tsm_agg_top_k {
     bool open;   /* values were added since the last tsm_agg_top_k_close() */
     int64_t end; /* the end of the current interval, maintained by the caller */
@@ -27,10 +27,9 @@ void tsm_agg_top_k_close(struct tsm_agg_top_k *s, const struct tsm_agg_call *c,
 void tsm_agg_top_k_release(struct tsm_agg_top_k *s);
 
 /* Removes the values from s that cannot affect the call's result, whatever is appended later. The
- * call must satisfy tsm_agg_prunes_top_k(). Within an interval the values lose their time order. origins
- * is NULL or has one element per value, and is compacted likewise.
- *
- * Returns the old index of each kept value, in an array to be freed, or NULL for distinct(). */
+ * call must satisfy tsm_agg_prunes_top_k(). Within an interval the values lose their time order.
+ * origins is NULL or has one element per value, and is compacted likewise. Returns the old index of
+ * each kept value, in an array to be freed, or NULL for distinct(). */
 size_t *tsm_agg_top_k_prune(const struct tsm_agg_reducer *k, struct tsm_agg_state *s,
                             struct tsm_agg_origin *origins);
 

@@ -11,13 +11,16 @@
 typedef int tsm_select_fn(struct tsm_query_ctx *q, const struct tsm_compiled *c,
                           struct tsm_sink *sink, struct tsm_err *err);
 
-/* Sets the start time `from` of each call that needs earlier points. r's range must be final. */
+/* Sets `from`, the time at which reading starts, in each of r's calls that transforms earlier
+ * points, as difference() does. Does nothing for descending order. r's range must be final. */
 int tsm_look_back_calls(struct tsm_run *r, tsm_select_fn *select, struct tsm_err *err);
-/* Sets *from to the time from which r, a meter function's hidden subquery, reads its sources. */
+/* Sets *from to the time from which r must read its subqueries to compute increase(),
+ * time_weighted_mean() or integral(). The first two may need points before r's range. */
 int tsm_look_back_meter(struct tsm_run *r, tsm_select_fn *select, int64_t *from,
                         struct tsm_err *err);
 
-/* Returns true if an earlier start would change the rows of r's subqueries within the range. */
+/* Returns true if a subquery of r uses LIMIT, cumulative_sum(), an aggregate of its whole range or
+ * the like, so that starting its range earlier could change its later rows. */
 bool tsm_depends_on_start(const struct tsm_run *r);
 
 /* Counts the call's innermost transforms that, like difference(), compare consecutive points. */

@@ -15,14 +15,15 @@ struct tsm_meter_rows {
     size_t n, cap;
 };
 
-/* Buffers one row per cell of the track, and releases the track. `series` indexes r->series. */
+/* Buffers a result row for each of the per-interval sums in `track`, and on success releases the
+ * track. `series` indexes k->r->series. */
 int tsm_meter_rows_add(struct tsm_meter_rows *k, struct tsm_meter_track *track, uint32_t series,
                        struct tsm_err *err);
 /* Passes the buffered rows to k->next in result order, and empties the buffer. */
 int tsm_meter_rows_flush(struct tsm_meter_rows *k, struct tsm_err *err);
 void tsm_meter_rows_release(struct tsm_meter_rows *k);
 
-/* Creates the operator that computes a meter function from the rows of subqueries. */
+/* Creates the operator for increase(), time_weighted_mean() or integral() over subquery rows. */
 tsm_operator_new tsm_meter_operator_new;
 /* Returns the time up to which shards must be read for a range that ends at tmax. For
  * time_weighted_mean(), a value stays in effect beyond now() if any later point follows. */
@@ -30,7 +31,7 @@ static inline int64_t tsm_meter_reach(const struct tsm_meter *m, int64_t tmax)
 {
     return m->fn == TSM_FN_TIME_WEIGHTED_MEAN && tmax > m->now ? TSM_TIME_MAX : tmax;
 }
-/* Computes r's meter function from the series in its shards, and passes the rows to next. */
+/* Computes increase(), time_weighted_mean() or integral() from r's shards; next gets the rows. */
 int tsm_meter_shards(struct tsm_run *r, struct tsm_operator *next, struct tsm_err *err);
 
 #endif

@@ -52,7 +52,8 @@ int tsm_meter_add_pair(struct tsm_meter_worker *w, struct tsm_meter_track *k,
                        struct tsm_meter_point p, struct tsm_meter_point q, struct tsm_err *err);
 int tsm_meter_add_track(struct tsm_meter_worker *w, struct tsm_meter_track *k,
                         const struct tsm_meter_track *other, struct tsm_err *err);
-/* Finishes the track of a series, given its first and last points p and q in either order. */
+/* Accounts for a series' first and last points p and q, in either order. time_weighted_mean()
+ * extends the last value in time; otherwise the first point's interval gets a sum, even if 0. */
 int tsm_meter_add_ends(struct tsm_meter_worker *w, struct tsm_meter_track *k,
                        struct tsm_meter_point p, struct tsm_meter_point q, struct tsm_err *err);
 

@@ -27,8 +27,8 @@ struct tsm_sparse_input { /* rows [from, to) of the wanted columns */
     size_t npresent, from, to;
 };
 
-/* Returns true if the input, with `fields` wanted fields, is much cheaper as sparse rows. If memory
- * is `tight`, fewer than four rows never are: the smallest time slice must fit as columns do. */
+/* Returns true if the number of wanted fields, `fields`, is at least 64, and at most 1 in 16 of
+ * their cells has a value. If memory is `tight`, the input must also have at least four rows. */
 bool tsm_sparse_rows_are_cheaper(struct tsm_sparse_input in, size_t fields, bool tight);
 void tsm_sparse_rows_add(struct tsm_sparse_rows *s, struct tsm_sparse_input in);
 /* Sets *value to a string field of a row. Returns false if the row lacks the field. */

@@ -6,7 +6,7 @@
 
 #include "query/exec/run.h"
 
-/* Calls tsm_plan_series() for r, leaving out the shards that cannot change r's result. */
+/* Lists the series that r reads in its plan, skipping shards found not to affect the result. */
 int tsm_shards_list_needed(struct tsm_run *r, struct tsm_err *err);
 
 #endif
