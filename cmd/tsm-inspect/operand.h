@@ -14,7 +14,8 @@ struct tsm_operand {
     struct tsm_manifest folder;     /* the last folder's manifest; only its catalog is used */
     const struct tsm_meta *catalog; /* NULL if the operand has no readable catalog */
     bool may_be_empty;              /* input: -b and -p need not match any shard */
-    bool current;                   /* input: the operand must have all acknowledged points */
+    /* input: a server must catch up first, and one group's directory of a cluster is refused */
+    bool current;
 };
 
 /* Adds the operand's shards to s. They can be opened
@@ -22,7 +23,8 @@ struct tsm_operand {
 int tsm_operand_open(struct tsm_inspect *in, const char *text, struct tsm_operand *o,
                      struct tsm_sources *s, struct tsm_err *err);
 void tsm_operand_close(struct tsm_operand *o);
-/* Refuses a mixture of retention policies, and records the shards' tags. Call it before output. */
+/* Returns TSM_EUSAGE if the shards are of several policies, unless in->header or in->influx is set.
+ * Records which names of --where are tags in the shards. Call it before any output. */
 int tsm_operand_check(struct tsm_inspect *in, const struct tsm_sources *s, struct tsm_err *err);
 /* Opens a shard with only the selected keys. The caller closes it, also after an error. */
 int tsm_operand_shard(struct tsm_inspect *in, const struct tsm_shard_source *s,

@@ -17,14 +17,14 @@ struct tsm_selection {
     struct tsm_name_set names, found;
 };
 
-/* Reads the options, and narrows [tmin, tmax]. The caller releases s, also after an error. */
+/* Parses s->measurement and s->where, and narrows s's time range. Release s even on an error. */
 int tsm_selection_parse(struct tsm_selection *s, struct tsm_err *err);
 void tsm_selection_release(struct tsm_selection *s);
 /* Returns 1 if the measurement is selected, else 0; TSM_EUSAGE if --where names this field. */
 int tsm_selection_wants(const struct tsm_selection *s, struct tsm_str measurement,
                         struct tsm_str field, struct tsm_err *err);
 void tsm_selection_note_tag(struct tsm_selection *s, struct tsm_str key);
-/* Restricts the shard to the selected keys that its group owns, and records tags in s->found. */
+/* Hides the keys that s rejects or that another group owns, and records tags in s->found. */
 int tsm_selection_apply(struct tsm_selection *s, struct tsm_shard *shard, struct tsm_err *err);
 /* Returns TSM_ENOTFOUND if a name in the condition was never seen as a tag key. */
 int tsm_selection_check_tags(const struct tsm_selection *s, struct tsm_err *err);

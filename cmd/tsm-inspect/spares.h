@@ -18,7 +18,8 @@ struct tsm_spare_files {
  * is the URL of the pool with the evicted files, or NULL. Close s also after an error. */
 int tsm_spare_files_open(struct tsm_spare_files *s, const struct tsm_fs *fs, const char *from,
                          bool is_pool, const char *pool, struct tsm_err *err);
-/* Copies the file that w requests to w->to, if set. Returns TSM_ENOTFOUND if no copy is intact. */
+/* Searches the backup for an intact copy of the damaged file w->file, and writes it to the path
+ * w->to unless that is NULL. Returns TSM_ENOTFOUND if there is no such copy. */
 int tsm_spare_files_find(void *spares, struct tsm_repair_wish *w, struct tsm_err *err);
 void tsm_spare_files_close(struct tsm_spare_files *s); /* accepts a zeroed struct */
 

@@ -5,9 +5,9 @@
 #include "influx_conf.h"
 #include "cli/options.h"
 
-/* Sets each unset option to a copy of its setting in c, and logs unsupported settings. Returns
- * false, after logging each reason, if the program must not start. Unless `serving` is true, only
- * the folders are applied, so that the settings of listeners cannot prevent the start. */
+/* Derives options that the user has not set from c, and logs unsupported settings. Returns false,
+ * after logging each reason, if the program must not start. Unless `serving` is true, only the
+ * folders are applied, so that the settings of listeners cannot prevent the start. */
 bool tsm_influx_options_set(const struct tsm_program *p, struct tsm_influx_conf *c, bool serving);
 
 #endif

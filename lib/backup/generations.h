@@ -16,8 +16,8 @@ struct tsm_generations {
     const char *dir;
     bool dry_run;
     void (*warn)(void *ctx, const char *message);
-    /* This is called for each group's folder before its removal, under the path at which it was
-     * made. `successor` is the group's new backup, or NULL for the remains of an unfinished run. */
+    /* This callback releases the pool objects that a backup folder pins, before its removal.
+     * `successor` is the same raft group's new backup, or NULL if none is committed yet. */
     void (*unpin)(void *ctx, const char *folder, const char *successor);
     void *ctx;
 
@@ -30,9 +30,10 @@ struct tsm_generations {
     struct tsm_arena arena;
 };
 
-/* Locks g->dir, and seeds g->work from g->base. Returns TSM_EEXISTS if g->dir has other content. */
+/* Starts a new backup generation: locks g->dir, and fills the working folder with the files of the
+ * newest one. Returns TSM_EEXISTS if g->dir is neither empty nor a folder of generations. */
 int tsm_generations_begin(struct tsm_generations *g, struct tsm_err *err);
-/* Makes the updated g->work a generation, and adds it to g->history. */
+/* Renames the finished backup in g->work to its dated name, and adds it to g->history. */
 int tsm_generations_commit(struct tsm_generations *g, struct tsm_err *err);
 /* Removes a generation. Returns TSM_ELOCKED if a program is reading it. */
 int tsm_generations_remove(struct tsm_generations *g, const char *name, struct tsm_err *err);

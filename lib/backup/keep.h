@@ -5,8 +5,8 @@
 #include "base/arena.h"
 #include "base/time.h"
 
-/* A rule with the value N keeps the newest generation in each of the last N periods that have one.
- * The value 0 turns the rule off. */
+/* These rules keep the `last` newest backups, and the newest one of so many days, weeks and months
+ * that have a backup. The value 0 turns a rule off. */
 struct tsm_keep {
     uint64_t last, daily, weekly, monthly;
     const struct tsm_zone *zone; /* the time zone that defines days, weeks and months */
@@ -34,8 +34,8 @@ bool tsm_keep_parse_time(const char *stamp, int64_t *time);
 void tsm_history_add(struct tsm_history *h, struct tsm_generation g);
 /* Returns the time and the serial number of the next generation. */
 struct tsm_generation tsm_history_next(const struct tsm_history *h, int64_t now);
-/* Sets `kept`. An incomplete generation never displaces a complete one. Generations that are dated
- * after the newest one stay, and do not count. */
+/* Sets `kept` on the backups that the rules retain. An incomplete backup never displaces a complete
+ * one. The backup made last always stays, as do those with a later date. */
 void tsm_history_choose(struct tsm_history *h, const struct tsm_keep *keep);
 
 #endif

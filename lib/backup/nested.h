@@ -20,7 +20,8 @@ int tsm_nested_check_fit(const struct tsm_fs *fs, const char *folder, const stru
  * leaves test files behind, in DIR/WORK, so the restore must tolerate that folder. */
 int tsm_nested_check_restore(const struct tsm_fs *fs, const char *dir, const char *work,
                              const struct tsm_meta *meta, struct tsm_err *err);
-/* Returns true if DIR has the nested layout. During a pending renewal, use the manifest instead. */
+/* Returns true if the backup DIR has its data in DIR/content. While an update of the backup is
+ * unfinished, only its manifest tells that reliably. */
 bool tsm_nested_is(const struct tsm_fs *fs, const char *dir);
 /* Returns true if DIR is the folder `content` of a nested backup. */
 bool tsm_nested_is_content(const struct tsm_fs *fs, const char *dir);
@@ -34,7 +35,7 @@ char *tsm_stored_path(const char *dir, bool nested, const struct tsm_backup_file
 /* Copies m into the empty manifest `stored`, in order, with the escaped names of DIR/content. */
 int tsm_nested_rename(const struct tsm_manifest *m, struct tsm_manifest *stored,
                       struct tsm_err *err);
-/* Gives DIR the nested layout, and removes its former data directory. The call is idempotent. */
+/* Creates DIR/content for a backup's data, and removes the data in DIR itself. Is idempotent. */
 int tsm_nested_make(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 
 #endif

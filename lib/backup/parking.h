@@ -13,7 +13,7 @@
 #include "base/arena.h"
 #include "sys/fs.h"
 
-enum { TSM_FD_PARKED = INT_MAX }; /* the descriptor value of a parked file */
+enum { TSM_FD_PARKED = INT_MAX }; /* stands for a descriptor closed until it is needed */
 
 /* The hard links that keep a backup's parked files. A zeroed struct makes no links. */
 struct tsm_parking {
@@ -27,7 +27,7 @@ struct tsm_parking {
 struct tsm_parked {
     const char *path;
     bool linked;         /* true if `path` is a hard link below DIR/pinned */
-    uint64_t size, mark; /* the size and a hash of both ends, to recognize an unlinked file */
+    uint64_t size, mark; /* the size and a hash of both ends; they identify a file if !linked */
 };
 
 /* Returns true if the number of a new descriptor shows that half of RLIMIT_NOFILE is in use. */

@@ -23,8 +23,8 @@ struct tsm_renewal {
     void *ctx;
 };
 
-/* Turns m, the sorted list of pinned files, into the next manifest, and counts m->damaged. A data
- * file need not be read if the earlier backup has it with the inventory's digest. */
+/* Verifies the source files in the sorted manifest m, counts the damaged ones in m->damaged, and
+ * substitutes the earlier backup's copies where possible. Unchanged data files may be skipped. */
 int tsm_renewal_plan(const struct tsm_renewal *r, struct tsm_manifest *m, struct tsm_err *err);
 /* Returns the status of a finished backup: TSM_ECORRUPT if source files were damaged, TSM_EBUSY if
  * only whole folders were missing, and otherwise TSM_OK. */

@@ -24,11 +24,11 @@ struct tsm_proxy {
 /* Adds the shared parts to p->service and p->backend. */
 void tsm_proxy_init(struct tsm_proxy *p, const struct tsm_proxy_options *opt);
 int tsm_proxy_open_catalog(struct tsm_proxy *p, tsm_catalog_fn *ask, struct tsm_err *err);
-/* Starts the queues, and reports each spool whose folder the service does not use. */
+/* Starts the servers' write queues, and logs each nonempty spool folder that uses() rejects. */
 int tsm_proxy_start(struct tsm_proxy *p, bool (*uses)(struct tsm_proxy *p, const char *folder),
                     struct tsm_err *err);
-/* Both functions report on the given lanes, or on p->servers if n is 0. tsm_proxy_health() sets
- * *err if a target is down or has spooled writes, and returns true if any target is up. */
+/* Both functions report on the n destinations in `lanes`, or on p->servers if n is 0. The first
+ * sets *err if a destination is down or has spooled writes, and returns true if any is up. */
 bool tsm_proxy_health(const struct tsm_proxy *p, const struct tsm_lane **lanes, size_t n,
                       struct tsm_err *err);
 void tsm_proxy_metrics(const struct tsm_proxy *p, const struct tsm_lane **lanes, size_t n,

@@ -1,5 +1,5 @@
-/* proxy/map_route.h: GET /proxy/map, by which tsm-cluster wait sees a proxy's copy of the map, and
- * GET /proxy/databases, by which a fill learns the owners of continuous queries. */
+/* proxy/map_route.h: GET /proxy/map returns the proxy's copy of the cluster map. GET
+ * /proxy/databases returns a server's databases and map. Both are encoded like meta.db. */
 #ifndef TSM_PROXY_MAP_ROUTE_H
 #define TSM_PROXY_MAP_ROUTE_H
 

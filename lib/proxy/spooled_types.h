@@ -21,12 +21,13 @@ struct tsm_spooled_types {
 void tsm_spooled_types_add(struct tsm_spooled_types *t, struct tsm_group_lanes *l,
                            const struct tsm_split_fields *s, const struct tsm_points *points,
                            const uint64_t *groups);
-/* Records the types of t in the lanes, once the points have been spooled. Releases t. */
+/* Records that the groups' spools now hold the field types of t. Releases t. */
 void tsm_spooled_types_note(struct tsm_spooled_types *t, struct tsm_group_lanes *l);
 
 /* Returns true if a field of s has two types, or a type that differs from the cluster map's. */
 bool tsm_spooled_types_change(const struct tsm_split_fields *s);
-/* Sets after[lane] to the sequence number up to which that spool must drain before s is written. */
+/* Sets after[i] to the sequence number up to which the spool of l's group i must drain before the
+ * fields s are written, as it has other types for them; 0 if none is known. */
 void tsm_spooled_types_find(struct tsm_group_lanes *l, const struct tsm_split_fields *s,
                             uint64_t after[TSM_PROXY_GROUPS_MOST]);
 

@@ -21,9 +21,9 @@ struct tsm_map_budget {
 /* This is the budget of tsm_fs_posix. A program sets its limits before it starts threads. */
 extern struct tsm_map_budget tsm_process_map_budget;
 
-/* Reads the file's first `size` bytes into m if mappings are too scarce for so small a file.
- * Returns false if the caller should map it, also after a failed read: other pages may be
- * intact. */
+/* Copies a small file of `size` bytes into memory as m, to save a mapping. The size limit rises as
+ * mappings run short. Returns false if the caller should map the file, also after a failed read:
+ * other pages may be intact. */
 bool tsm_map_copy(const struct tsm_fs *fs, int fd, size_t size, struct tsm_map_file *m);
 void tsm_map_free_copy(const struct tsm_map_file *m);
 

@@ -29,8 +29,8 @@ bool tsm_name_is_refused(int e);
 /* Sets *listed to whether the folder has an entry whose name matches byte for byte. */
 int tsm_name_is_listed(const struct tsm_fs *fs, const char *folder, const char *name, bool *listed,
                        struct tsm_err *err);
-/* Creates a subfolder with exactly this name, without fsync, and sets *made; or changes nothing.
- * Unlike tsm_fs_try_name(), it reports I/O errors, and notices if the name is stored altered. */
+/* Creates a subfolder, without fsync, and sets *made. If the name exists, is refused or would be
+ * stored altered, *made is false and nothing changes. Only other failures are errors. */
 int tsm_name_try(const struct tsm_fs *fs, const char *folder, const char *name, bool *made,
                  struct tsm_err *err);
 

@@ -12,7 +12,8 @@ struct tsm_sweeping {
     int64_t next, next_full;
     int64_t waits_since; /* the time since when sweeps have been incomplete, or 0 */
 };
-/* Sweeps the directory (store/disk/sweep.h) after a removal until nothing is left, and hourly. */
+/* Removes what open files have left of dropped shards. Call it periodically: it works hourly, and
+ * after a removal every 5 seconds until nothing is left. */
 void tsm_node_sweep(struct tsm_data_node *n, struct tsm_sweeping *s, int64_t now);
 
 #endif

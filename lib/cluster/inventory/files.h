@@ -36,7 +36,7 @@ int tsm_files_restore(struct tsm_files *f, const struct tsm_snapshot *s, bool ow
 
 /* ---- for the thread that applies log entries ---- */
 
-/* Starts the group's inventory when the group reaches the feature version TSM_LEVEL_INVENTORY. */
+/* Starts replicating the shards' file lists, once the group reaches TSM_LEVEL_INVENTORY. */
 int tsm_files_begin(struct tsm_files *f, struct tsm_err *err);
 /* Records a `flush` log entry. `mark` is tsm_engine_mark() after the last point of that flush. */
 void tsm_files_flushed(struct tsm_files *f, uint64_t index, uint64_t mark, struct tsm_str body);
@@ -72,8 +72,8 @@ struct tsm_files_stats {
 struct tsm_files_stats tsm_files_stats(struct tsm_files *f, struct tsm_err *err);
 /* True if there are other members to repair files from. The caller must not hold the mutex. */
 bool tsm_files_has_peers(struct tsm_files *f);
-/* Returns TSM_EBUSY if this member has peers and its shard is damaged, or is replacing its
- * files. */
+/* Returns TSM_EBUSY while this node replaces all its files from a snapshot, or if the shard is
+ * known to be damaged and the node has peers. */
 int tsm_files_check_usable(struct tsm_files *f, uint64_t shard, struct tsm_err *err);
 /* Checks the disk, and returns TSM_EBUSY if the shard lacks files, even on a node without peers. */
 int tsm_files_check_complete(struct tsm_files *f, struct tsm_str db, struct tsm_str rp,
@@ -87,11 +87,11 @@ int tsm_files_admit_write(struct tsm_files *f, struct tsm_str db, struct tsm_str
 bool tsm_files_has_damage(struct tsm_files *f);
 /* Returns true if a member that requests a copy of all files must wait, as a file is damaged. */
 bool tsm_files_withhold(struct tsm_files *f);
-/* Returns true if the local files derive from the group's current file lists. Otherwise a list may
- * still undo local changes to the files. */
+/* Returns false if a file list that the group has agreed on may still undo changes to this member's
+ * files. Damaged shards are ignored, unless their inventory is lost. */
 bool tsm_files_follow_lists(struct tsm_files *f);
-/* Waits until the leader's files derive from the group's lists and a majority has the same evicted
- * files, so that no other pool object is needed. Returns TSM_EBUSY on a timeout. */
+/* Waits until the group cannot undo the leader's file changes, and a majority has the same evicted
+ * files, so that no member of it needs other pool objects. Returns TSM_EBUSY after 5 seconds. */
 int tsm_files_wait_for_majority(struct tsm_files *f, struct tsm_err *err);
 /* Handles another member's request about files. Returns false if no response was sent. */
 bool tsm_files_answer(struct tsm_files *f, struct tsm_str question, struct tsm_raft_answer *answer);

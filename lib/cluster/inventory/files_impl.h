@@ -29,7 +29,7 @@ enum { TSM_FILES_CUTS = 1024 /* the number of recent flushes that a node remembe
 #define TSM_REASON_CHOICE "choice" /* The leader has chosen the best files of any member. */
 #define TSM_REASON_LOSS "loss"     /* An operator has accepted a loss of points. */
 
-/* A cut is a `flush` log entry. After that flush, files have all points up to the engine's mark. */
+/* A cut pairs the log index of a `flush` entry with the engine's write position at that entry. */
 struct tsm_files_cut {
     uint64_t index, mark;
 };
@@ -50,11 +50,11 @@ enum tsm_files_match {
 enum tsm_files_probe {
     TSM_PROBE_IDLE,
     TSM_PROBE_DUE,         /* The next pass compares the folder with the local inventory. */
-    TSM_PROBE_SUSPECT_DUE, /* The next pass also reads all files. */
-    TSM_PROBE_SUSPECT,     /* That pass has begun, but has not read the files. */
+    TSM_PROBE_SUSPECT_DUE, /* The next pass checks the folder, and reads all files in full. */
+    TSM_PROBE_SUSPECT,     /* A full read is requested; the current pass has yet to do it. */
 };
 
-/* The local inventory's journal counts as lost also if it was rolled back. */
+/* Whether a shard's inventory on this node is reliable, or was lost or rolled back. */
 enum tsm_files_journal { TSM_JOURNAL_TRUSTED, TSM_JOURNAL_LOST };
 
 /* The state of one shard's files. An item stays valid while tsm_files.work or .mutex is held. */
@@ -140,7 +140,7 @@ struct tsm_files {
 void tsm_files_set_match(struct tsm_files_item *item, enum tsm_files_match to);
 void tsm_files_set_probe(struct tsm_files_item *item, enum tsm_files_probe to);
 bool tsm_files_is_suspect(const struct tsm_files_item *item);
-void tsm_files_make_due(struct tsm_files_item *item); /* A suspect shard stays suspect. */
+void tsm_files_make_due(struct tsm_files_item *item); /* Schedules a check of the folder. */
 struct tsm_files_item *tsm_files_find(const struct tsm_files *f, uint64_t shard);
 /* Returns the shard's item, and creates it if necessary. */
 struct tsm_files_item *tsm_files_take(struct tsm_files *f, struct tsm_str db, struct tsm_str rp,
@@ -158,8 +158,8 @@ bool tsm_files_is_closing(struct tsm_files *f);
 bool tsm_files_have_begun(const struct tsm_files *f);
 /* Returns true if this member has applied every log entry whose effects its files may contain. */
 bool tsm_files_are_current(const struct tsm_files *f);
-/* Logs a failure that will be retried, at most once a minute. Requires f->work. Returns true if rc
- * is TSM_OK. */
+/* Logs the error rc, at most once a minute per shard, unless it is transient or TSM_ENOTFOUND.
+ * Requires f->work. Returns true if rc is TSM_OK. */
 bool tsm_files_note_result(struct tsm_files *f, struct tsm_files_item *item, int rc,
                            const struct tsm_err *err);
 bool tsm_files_is_live(struct tsm_files *f, uint64_t shard);
@@ -180,7 +180,8 @@ uint64_t tsm_files_hash_inventory(const struct tsm_inventory *v);
 
 /* ---- files_state.c ---- */
 
-/* Calls tsm_inventory_load() and records the version, or sets TSM_JOURNAL_LOST after a rollback. */
+/* Loads the shard's inventory into v. A member with peers also fsyncs it and remembers its version,
+ * or sets TSM_JOURNAL_LOST if the inventory was replaced or rolled back. */
 int tsm_files_track(struct tsm_files *f, uint64_t shard, const char *folder,
                     struct tsm_inventory *v, struct tsm_err *err);
 
@@ -238,8 +239,8 @@ struct tsm_files_offer {
     struct tsm_snapshot list; /* the shard's files, unless TSM_OFFER_LATER; caller releases */
 };
 
-/* Lists the shard's local files as of the flush at `mark`, and with `count` also reads all points.
- * Requires f->work. Returns TSM_ENOTFOUND if the files already have newer points. */
+/* Lists the shard's local files as of the flush at `mark`. With `count`, it also counts the points
+ * of intact files. Requires f->work. Returns TSM_ENOTFOUND if the files have newer points. */
 int tsm_files_offer(struct tsm_files *f, struct tsm_files_item *item, uint64_t mark, bool count,
                     struct tsm_files_offer *offer, struct tsm_err *err);
 /* Requests a peer's file list as of the flush `cut`. Returns false without a valid response. */

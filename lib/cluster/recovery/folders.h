@@ -12,8 +12,8 @@
 struct tsm_folders {
     const struct tsm_fs *fs;
     const char *dir;
-    bool grouped; /* The node is in a group. Up to 0.4.0, others replayed on the newest catalog. */
-    bool repairs; /* The caller keeps meta.db, and begins a new log. */
+    bool grouped; /* The node is configured as a member of a replicated group. */
+    bool repairs; /* The caller is a repair, which keeps meta.db and begins a new raft log. */
     bool yields;  /* A log that no longer fits the folders may be set aside. */
     bool dry_run; /* tsm_folders_reconcile() checks, but changes nothing. */
     void (*warn)(void *ctx, const char *message);
@@ -43,14 +43,14 @@ int tsm_folders_adopt(const struct tsm_folders *f, struct tsm_err *err);
  * meta.db is that catalog. */
 bool tsm_folders_first_catalog(const struct tsm_folders *f, struct tsm_buf *out);
 
-/* Writes DIR/raft/started. Call it before applying any entry after the snapshot at `index`. A
- * failed write is an error only if the log has no other catalog. */
+/* Saves the catalog at startup in DIR/raft/started. Call it before applying any entry after the
+ * snapshot at `index`. A failed write is an error only if a replay has no other catalog. */
 int tsm_folders_note_start(const struct tsm_fs *fs, const char *dir, struct tsm_engine *e,
                            uint64_t index, struct tsm_err *err);
 /* Reads the snapshot index of the last start, or returns false if it is unknown. Entries up to that
  * index must never be applied again, as other programs may have changed the files since. */
 bool tsm_folders_started_at(const struct tsm_fs *fs, const char *dir, uint64_t *index);
-/* Records the index of a durable snapshot in DIR/meta. */
+/* Records a durable snapshot's index in DIR/meta, unless the node has peers. Ignores errors. */
 void tsm_folders_note_snapshot(const struct tsm_fs *fs, const char *dir, uint64_t index);
 
 /* On a node without peers, finds files of the last snapshot that have vanished along with their

@@ -31,17 +31,19 @@ struct tsm_sharding {
     struct tsm_type_guard *type_guard;
     struct tsm_reservations *reservations;
 
-    /* Whether tsm_node_check_founder() has run, and whether it has rejected this node. */
+    /* Whether this node has checked that it may found the metadata group, and was refused. */
     atomic_bool has_asked, stranger;
-    /* The monotonic times of identity.c's next log message, and of the start of a succession. */
+    /* The monotonic times at which the next refused request may be logged, and at which a restored
+     * metadata group began to collect the other groups' maps. */
     atomic_llong next_line, succeeds_since;
     struct tsm_job strays_thread;
-    atomic_ullong strays; /* the number of measurements with strays at the last count */
+    atomic_ullong strays; /* the last count of measurements with points that belong elsewhere */
 };
 
 /* ---- identity.c ---- */
 
-/* Checks a request's target group and map version, as accept() of struct tsm_service. */
+/* Fails if a request is addressed to another cluster or group, or needs a newer cluster map than
+ * this restored node has. `by` is the sender's map version, or NULL to skip the map check. */
 int tsm_node_accept(void *node, struct tsm_str addressee, const struct tsm_map_version *by,
                     struct tsm_err *err);
 /* Returns TSM_EBUSY if the node's group was recovered or restored, and lacks the newest map. */
@@ -60,9 +62,9 @@ int tsm_node_check_newcomer(struct tsm_sharding *n, const struct tsm_map_edit *e
 /* The HTTP status that rejects a copy of a running node. The text is the original's URL. */
 enum { TSM_HTTP_TWIN = 423 };
 
-/* Checks that a TSM_MAP_MEMBER edit is not from a copy of a running node. Returns TSM_ECONFLICT,
- * with the old URL as message, if the node still responds there, or TSM_EBUSY if a server there has
- * not identified itself. */
+/* Checks that the only node of a group, when it reports a new URL, is not a copy of a running node.
+ * Returns TSM_ECONFLICT, with the old URL as message, if the node still responds there, or
+ * TSM_EBUSY if a server there accepts the request but does not respond. */
 int tsm_node_check_twin(struct tsm_sharding *n, const struct tsm_map_edit *e, struct tsm_err *err);
 
 /* ---- successor.c ---- */
@@ -70,9 +72,9 @@ int tsm_node_check_twin(struct tsm_sharding *n, const struct tsm_map_edit *e, st
 /* When due, gives the cluster its id, or begins or ends a succession: the phase in which a restored
  * metadata group collects the newest map from the other groups. */
 int tsm_successor_look(struct tsm_sharding *n, struct tsm_err *err);
-/* Adopts the catalog e->meta, if newer, before another group's TSM_MAP_MEMBER edit is applied.
- * `known` is the sender's map version. Returns TSM_EMOVED if the sender must include its
- * catalog. */
+/* Lets a restored metadata group adopt a newer catalog from the report e of another group's node.
+ * `known` is that node's map version. Returns TSM_EMOVED if the node must report again with its
+ * catalog in e->meta. */
 int tsm_successor_hear(struct tsm_sharding *n, const struct tsm_map_edit *e,
                        const struct tsm_map_version *known, struct tsm_err *err);
 /* Appends this node's meta.db, with all acknowledged changes, for a restored metadata group. */
@@ -88,16 +90,16 @@ int tsm_node_revoke(struct tsm_sharding *n, struct tsm_str id, struct tsm_err *e
 /* Enrols this node with the metadata group `first`, when due. A member of that group passes NULL,
  * and needs no password. */
 void tsm_node_keep_credential(struct tsm_sharding *n, struct tsm_target *first);
-/* Sets *is if `group` is the metadata group, asking `first` without a login. *is stays false if the
- * responding member runs release 0.3.0. */
+/* Sets *is to whether `group` is the id of the metadata group, whose members `first` reaches. Needs
+ * no login. *is is false if the responding member runs release 0.3.0. */
 int tsm_node_find_first(struct tsm_sharding *n, uint64_t group, struct tsm_target *first, bool *is,
                         struct tsm_err *err);
 
 /* ---- placing.c ---- */
 
-/* Chooses the groups that own the measurements of a Place edit, allocating in `a`. The log entry
- * must carry the choice, which depends on which groups are up. Returns TSM_EMOVED if a new group
- * has to report its measurements first. */
+/* Sets e->owners, allocated in `a`, if e places new measurements without naming a group. The log
+ * entry must carry the choice, which depends on which groups are up. Returns TSM_EMOVED if a new
+ * group has to report its measurements first. */
 int tsm_node_choose_owners(struct tsm_sharding *n, struct tsm_map_edit *e, struct tsm_arena *a,
                            struct tsm_err *err);
 
@@ -106,8 +108,8 @@ int tsm_node_choose_owners(struct tsm_sharding *n, struct tsm_map_edit *e, struc
 /* Executes a change in this group. Also returns TSM_EBUSY if the change reuses a name whose drop
  * another group has not confirmed yet. */
 int tsm_node_change_here(struct tsm_sharding *n, const struct tsm_change *c, struct tsm_err *err);
-/* Sends the map to the groups with an unconfirmed drop, or to all. Stops after about two
- * seconds. */
+/* Sends the cluster map to the groups that have not confirmed the drop of a database or policy, or
+ * with `all` to every other group, and records confirmations. Stops after about 2 seconds. */
 void tsm_node_confirm_drops(struct tsm_sharding *n, bool all);
 
 /* ---- follower.c ---- */
@@ -140,8 +142,8 @@ int tsm_node_claim(struct tsm_sharding *n, uint64_t group,
 
 /* ---- for nodes of the metadata group ---- */
 
-/* Applies an edit of the map, unless it would change nothing. Returns TSM_EBUSY if the group has
- * members that do not support cluster maps yet. */
+/* Applies an edit of the cluster map through the raft log, skipping member reports and placements
+ * that the map already has. Returns TSM_EBUSY if some members do not support maps yet. */
 int tsm_node_edit_map(struct tsm_sharding *n, const struct tsm_map_edit *e, struct tsm_err *err);
 
 /* ---- routing.c ---- */
@@ -164,9 +166,9 @@ void tsm_type_guard_check(struct tsm_type_guard *g, struct tsm_write *w,
 
 /* ---- strays.c ---- */
 
-/* Appends a portion (meta/portion.h) for each measurement with strays, and updates n->strays. A
- * portion names a policy only if the cluster lacks that policy or its database. Returns TSM_EBUSY
- * if this group is not in the map. */
+/* Finds strays: points stored in this group that the cluster map does not assign to it. Appends a
+ * packed struct tsm_portion for each such measurement, with a policy only if the cluster lacks that
+ * policy. Updates n->strays. Returns TSM_EBUSY if this group is not in the map. */
 int tsm_node_find_strays(struct tsm_sharding *n, struct tsm_buf *out, struct tsm_err *err);
 /* Runs tsm_node_find_strays() periodically for the status, as a thread's main function. */
 void *tsm_node_strays_main(void *node);

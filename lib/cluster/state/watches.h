@@ -35,10 +35,12 @@ struct tsm_watches { /* A zeroed struct has no watches. */
 uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_edit_claim claim,
                            struct tsm_str database, const struct tsm_str *measurements, size_t n,
                            size_t *len);
-/* Checks the next log entry, which has its final time, and makes it void on a conflict. The bytes
- * may be malformed. A follower passes term 0, and changes no entry. */
+/* Turns the log entry p into a no-op if it conflicts with a running tsm-edit, or is an edit's step
+ * on points that others have changed. Otherwise records what it changes. The entry has its final
+ * time, and may be malformed. A follower passes term 0, and alters no entry. */
 void tsm_watches_check(struct tsm_watches *ws, uint64_t term, uint8_t *p, size_t len);
-/* Sets or removes the canary that a committed watch entry names. Returns true if it sets one. */
+/* Creates or removes the file that proves that nothing was deleted during an edit, if the committed
+ * watch entry `body` asks for that. Returns true if it asks to create the file. */
 bool tsm_watches_apply_canary(const struct tsm_fs *fs, const char *dir, struct tsm_str body);
 void tsm_watches_release(struct tsm_watches *ws);
 

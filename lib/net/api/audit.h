@@ -15,7 +15,8 @@ void tsm_audit_statement(struct tsm_request *r, const struct tsm_statement *st,
 /* Logs the statement of a change if it is destructive. `code` is the change's result. */
 void tsm_audit_change(struct tsm_request *r, const struct tsm_change *c, int code,
                       const struct tsm_err *err);
-/* Logs a completed request if it is a step of an edit, at most once a minute for equal steps. */
+/* Logs a completed /edit request that writes or removes values, unless its status is 4xx. A line
+ * that repeats a recent one within the same minute is suppressed. */
 void tsm_audit_edit(struct tsm_request *r);
 
 #endif

@@ -15,8 +15,8 @@ struct tsm_sizes *tsm_sizes_new(const struct tsm_backend *backend,
                                 void (*log)(void *ctx, const char *message), void *log_ctx);
 void tsm_sizes_free(struct tsm_sizes *s); /* NULL is allowed */
 
-/* Sends the last completed count to the sink, without the series that failed. First starts a new
- * count if one is due, and waits until that is at most a second old. Any thread may call. */
+/* Sends the cached statistics of each readable shard or database to the sink. If they are due for a
+ * refresh, first starts one, and waits up to a second for it. Any thread may call. */
 int tsm_sizes_emit(struct tsm_sizes *s, enum tsm_sizes_of kind, struct tsm_sink *sink,
                    struct tsm_err *err);
 

@@ -49,11 +49,12 @@ struct tsm_copier_shards {
 
 /* Appends s to the list or, if `joins` is true, merges s into the last item. */
 void tsm_copier_shards_add(struct tsm_copier_shards *l, struct tsm_copier_shard s, bool joins);
-/* Lists all shards that contain p's measurement, regardless of p's time range. */
+/* Lists the time ranges of all shards that have p's measurement, ignoring p->from and p->to. */
 int tsm_copier_shards(struct tsm_copier *c, const struct tsm_copier_part *p,
                       struct tsm_copier_shards *out, struct tsm_err *err);
-/* Reads a part that lies in one shard. Sets sink->message, as a warning is an error. For a name
- * that InfluxQL cannot express, the sink also gets other measurements or fields. */
+/* Streams the rows that p selects, which must lie in one shard, to the sink. Replaces sink->message
+ * to turn warnings into errors. For a name that InfluxQL cannot express, the sink also gets other
+ * measurements or fields. */
 int tsm_copier_read(struct tsm_copier *c, const struct tsm_copier_part *p, struct tsm_sink *sink,
                     struct tsm_err *err);
 /* Returns the string in column i of a result row, or an empty string if there is none. */
@@ -61,7 +62,8 @@ struct tsm_str tsm_copier_cell(const struct tsm_series_head *h, const struct tsm
                                size_t row);
 /* Appends p's database, policy and measurement as the source of a FROM clause. */
 void tsm_copier_source(struct tsm_buf *out, const struct tsm_copier_part *p);
-/* Returns true if InfluxQL takes the quoted name literally as a tag key, tag value or field. */
+/* Returns true if the name is safe to quote in InfluxQL: it is nonempty UTF-8 without CR or NUL, is
+ * not "time", and does not begin with an underscore. */
 bool tsm_copier_can_name(struct tsm_str name);
 
 #endif

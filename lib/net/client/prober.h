@@ -25,7 +25,7 @@ void tsm_prober_free(struct tsm_prober *p); /* this and the functions below acce
 
 /* Starts pings, which go on until one is answered. It does nothing for a second after an answer. */
 void tsm_prober_check(struct tsm_prober *p);
-/* Ends the pings, and forgets their result. */
+/* Tells the pinging thread to end, without waiting. The thread then clears its result. */
 void tsm_prober_reset(struct tsm_prober *p);
 enum tsm_probe_state tsm_prober_state(const struct tsm_prober *p);
 

@@ -10,7 +10,7 @@
 
 #include "sys/fs.h"
 
-/* This is tsm-edit's name as lock holder. Deletes need no lock, but fail while it holds one. */
+/* tsm-edit's name in DIR/lock. Deletes do not take that lock, but fail while tsm-edit has it. */
 #define TSM_HOLDER_EDIT "tsm-edit"
 
 bool tsm_holder_is_daemon(const char *holder);

@@ -21,7 +21,8 @@ bool tsm_folder_is_alias(const struct tsm_fs *fs, const char *dir, struct tsm_st
  * shares the folder. *db and *rp are then set to the owner's names, which point into m. */
 bool tsm_folder_find_owner(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m,
                            struct tsm_str *db, struct tsm_str *rp, uint64_t shard);
-/* As tsm_data_remove(), but the shards that meta.db gives to other owners stay. */
+/* Removes the files of a policy, or of a database if rp is empty. If another one shares the folder,
+ * as "a" and "A" may, its shards stay. */
 int tsm_folder_remove_own(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                           struct tsm_str rp, struct tsm_err *err);
 

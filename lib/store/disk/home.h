@@ -22,12 +22,14 @@ const char *tsm_home_part_name(enum tsm_home_part part);
 bool tsm_home_has_state(const char *dir);
 /* Returns true if tsm_home_has_state() does, or if a tsmkit program has locked dir before. */
 bool tsm_home_is_ours(const char *dir);
-/* Returns the data directory that the folder's marker file points to, or NULL. */
+/* Returns the data directory that uses this folder as its `part`, or NULL. It is found by the
+ * folder's marker file, or as the subfolder TSM_HOME_INNER of a meta folder without one. */
 const char *tsm_home_of(const char *folder, enum tsm_home_part part, struct tsm_arena *a);
-/* Returns the data directory of a path below a data or wal folder, or NULL. Unless `way` is NULL,
- * *way receives an equivalent path that goes through the data directory. */
+/* Returns the data directory of a path in a data or wal folder with a marker file, or NULL. Unless
+ * `way` is NULL, *way gets an equivalent path that goes through the data directory. */
 const char *tsm_home_above(const char *path, const char **way, struct tsm_arena *a);
-/* Returns the data directory if dir is its meta, data or wal folder or their parent, else dir. */
+/* If dir is a meta, data or wal folder that a daemon has linked to a data directory, or is the
+ * parent of one, returns that data directory. Otherwise returns dir. */
 const char *tsm_home_follow(const char *dir, struct tsm_arena *a);
 bool tsm_home_has_marker(const char *folder);
 /* Returns a path on the disk that stores `part`: its folder if it has a marker file, else dir. */

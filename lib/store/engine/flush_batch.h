@@ -26,8 +26,8 @@ struct tsm_flush_batch {
 
 /* Adds a shard before its files are written. Returns false if the shard needs its own fsyncs. */
 bool tsm_flush_batch_join(struct tsm_flush_batch *b, const struct tsm_flush *f, uint32_t shard);
-/* Installs the files, clears f->left for the completely written shards, and empties the batch.
- * After a failure, all its shards stay in f->left, and no temporary file remains. */
+/* Syncs the batch's temporary files, gives them their final names, and empties the batch. Marks the
+ * complete shards as flushed in f->left. A failure marks none, and leaves no temporary file. */
 int tsm_flush_batch_commit(struct tsm_flush_batch *b, struct tsm_flush *f, struct tsm_err *err);
 
 #endif

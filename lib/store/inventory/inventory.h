@@ -33,7 +33,7 @@ enum tsm_listed_state {
 struct tsm_listed_file {
     const char *name;
     uint64_t size;
-    uint64_t digest; /* XXH3-64; 0: the file was adopted, and has not been read yet */
+    uint64_t digest; /* XXH3-64; 0 if the file was found in the folder, and not read yet */
     enum tsm_listed_state state;
     bool noted;       /* True if the journal records the file as damaged. */
     uint64_t version; /* the inventory's version before the journal line that added the file */
@@ -98,8 +98,9 @@ struct tsm_inventory {
     bool replicated; /* True on a member with peers; set only if the check found a difference. */
     bool touched;    /* True if a replicated file was newer than the journal, and so was reread. */
     size_t damaged;  /* the number of listed files that are not intact */
-    struct tsm_name_list unlisted; /* files that no edit has made, and that are not adopted */
-    struct tsm_buf adoption;       /* the edit that tsm_inventory_recover() would record */
+    struct tsm_name_list unlisted; /* files in the folder that the inventory does not accept */
+    /* journal items for other programs' changes, yet to be written */
+    struct tsm_buf adoption;
     struct tsm_arena arena;
 };
 
@@ -108,8 +109,8 @@ struct tsm_inventory {
 int tsm_inventory_load(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v,
                        struct tsm_err *err);
 /* Loads the inventory, and compares the folder's names, sizes and tombstone digests with it. Damage
- * is reported in v, not as an error. Except on a member with peers, v shows the changes of other
- * programs as adopted. Nothing is written. */
+ * is reported in v, not as an error. Except on a member with peers, v accepts new files, and
+ * changes that influxd or an older release has evidently made. Nothing is written. */
 int tsm_inventory_check(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v,
                         struct tsm_err *err);
 void tsm_inventory_release(struct tsm_inventory *v);
@@ -218,8 +219,8 @@ int tsm_inventory_sync(const struct tsm_inventory *v, bool is_new, struct tsm_er
 
 /* ---- crashes and other programs ---- */
 
-/* Takes delete.lock on behalf of store/disk/shard_lock.c. Then records the outcome of interrupted
- * edits, and adopts what other programs have changed. */
+/* Takes the shard's delete.lock, waiting up to `milliseconds`. Then records the outcome of
+ * interrupted edits and, on a node without peers, the changes of other programs. */
 int tsm_inventory_lock(const struct tsm_fs *fs, const char *folder, const char *holder,
                        unsigned milliseconds, struct tsm_lock *lock, struct tsm_err *err);
 /* Records interrupted edits and external changes, taking delete.lock only if needed, and creates a
@@ -231,7 +232,7 @@ int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const cha
 bool tsm_inventory_needs_recovery(struct tsm_inventory *v);
 /* Returns true if the check of v found all digests known, and no unrecorded change of a file. */
 bool tsm_inventory_is_exact(struct tsm_inventory *v);
-/* Reads an adopted file of v, and records its digest. Takes the shard's delete.lock. */
+/* Reads a listed file whose digest is unknown, and records the digest. Takes delete.lock. */
 int tsm_inventory_record_digest(struct tsm_inventory *v, const struct tsm_listed_file *f,
                                 const char *holder, struct tsm_err *err);
 /* Rewrites a journal that has grown long, if the lock is free. No flush may run in the shard. */

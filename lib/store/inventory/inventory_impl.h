@@ -35,11 +35,11 @@ bool tsm_inventory_has_external_change(struct tsm_inventory *v);
 /* Returns true if the check of v suggests that influxd has deleted the shard's last point: no
  * listed file is intact, and the series file, the only trace left in that case, has changed. */
 bool tsm_inventory_was_emptied(struct tsm_inventory *v);
-/* Returns true if a trace file (enum tsm_trace) has changed or is gone. A removal must be recorded
- * too, as the file may reappear with the same content. */
+/* Returns true if a file that reveals other programs' work, such as fields.idx, has appeared,
+ * changed or vanished since the journal recorded it. influxd's series file is not compared. */
 bool tsm_inventory_traces_differ(struct tsm_inventory *v);
-/* Appends an item for each trace that differs from v. The series file, which costs the most, is
- * read only with `all`, or if another trace differs. */
+/* Appends a journal item for each changed file that reveals other programs' work, such as
+ * fields.idx. influxd's series file is costly, and read only with `all` or after such a change. */
 void tsm_inventory_put_traces(struct tsm_buf *items, struct tsm_inventory *v, bool all);
 
 /* ---- inventory_journal.c ---- */
@@ -61,15 +61,16 @@ int tsm_inventory_rewrite(struct tsm_inventory *v, const char *reason, struct ts
 
 /* Returns true if `path` is a data file that is not evicted, and all its blocks decode. */
 bool tsm_inventory_is_valid_file(const struct tsm_fs *fs, const char *path);
-/* Works like tsm_inventory_check(). If `external` is true, another program is known to have worked
- * on the shard, so the digests of all files are compared. */
+/* Works like tsm_inventory_check(). `external` says that another program has worked on the shard. A
+ * node without peers then also compares the data files' digests, to find replaced files. */
 int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool external,
                            struct tsm_inventory *v, struct tsm_err *err);
-/* Finds the damage in v, which was loaded from `folder`. It may leave unlisted files unadopted.
- * `entries` is NULL, or has the folder's names as listed after v was loaded. */
+/* Compares the loaded inventory v with `folder`, and marks the damage in v. A node without peers
+ * skips the search for new files if all listed ones are intact. `entries` is NULL, or has the
+ * folder's names as listed after v was loaded. */
 int tsm_inventory_check_loaded(struct tsm_inventory *v, const char *folder,
                                const struct tsm_names *entries, struct tsm_err *err);
-/* Returns the verdict on v, whose check has returned rc and err. */
+/* Returns v's version, and why the shard is incomplete, if it is. v's check gave rc and err. */
 struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_inventory *v, int rc,
                                                  struct tsm_err *err);
 

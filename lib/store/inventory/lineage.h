@@ -8,12 +8,12 @@
 
 #include "sys/fs.h"
 
-/* Appends the lineage of the shard in this folder; nothing if it has no inventory. */
+/* Appends a fingerprint of the history of the shard's inventory; nothing if it has none. */
 int tsm_lineage_read(const struct tsm_fs *fs, const char *folder, struct tsm_buf *out,
                      struct tsm_err *err);
 /* Returns true if recorded edits lead from `earlier` to `now`, or if `earlier` is empty. */
 bool tsm_lineage_descends(struct tsm_str now, struct tsm_str earlier);
-/* Gives a restored shard an empty inventory that continues `lineage`, unless that is empty. */
+/* Gives a restored shard an empty inventory with the id and version in `lineage`, if any. */
 int tsm_lineage_resume(const struct tsm_fs *fs, const char *folder, struct tsm_str lineage,
                        struct tsm_err *err);
 

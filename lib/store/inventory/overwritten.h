@@ -5,11 +5,12 @@
 
 #include "store/inventory/inventory.h"
 
-/* Works like tsm_inventory_check(), but also finds files overwritten at the same size, and records
- * them as damaged. Reads the files newer than the journal, or than a nonzero `since`. */
+/* Works like tsm_inventory_check(). A node without peers also reads the files newer than the
+ * journal or a nonzero `since`, and records those overwritten with valid files as damaged. */
 int tsm_overwritten_check(const struct tsm_fs *fs, const char *folder, int64_t since,
                           struct tsm_inventory *v, struct tsm_err *err);
-/* Records f, whose digest did not match, as damaged if it is still a valid data file. */
+/* Records f, whose digest did not match, as damaged if it is a valid data file, in which readers
+ * would find no fault. Does nothing on a member with peers. */
 int tsm_overwritten_note(struct tsm_inventory *v, struct tsm_listed_file *f, struct tsm_err *err);
 
 #endif

@@ -10,12 +10,13 @@
 
 #include "sys/fs.h"
 
-/* Creates the stamp, or raises its index. Only one thread at a time may call. A failure is ignored:
- * a full disk must not stop a DROP, and an outdated stamp causes no refusal. */
+/* Creates the marker file DIR/raft/reached-INDEX, or raises the index in its name. One thread at a
+ * time may call. Errors are ignored, as a full disk must not stop a DROP. */
 void tsm_reached_advance(const struct tsm_fs *fs, const char *dir, uint64_t index);
-/* Increments EDITS if the daemon has stopped cleanly and left a stamp. Any thread may call. */
+/* Counts a tool's change in the name of the marker file DIR/raft/reached-INDEX.EDITS, if the daemon
+ * has stopped cleanly and left one. Any thread may call. */
 void tsm_reached_count_edit(const struct tsm_fs *fs, const char *dir);
-/* Returns the number of stamps, and raises *index to the highest INDEX among them. */
+/* Counts the distinct files DIR/raft/reached-INDEX, and raises *index to their highest INDEX. */
 size_t tsm_reached_find(const struct tsm_fs *fs, const char *dir, uint64_t *index);
 
 #endif

@@ -19,7 +19,7 @@ struct tsm_memory_index *tsm_memory_index_new(void);
 struct tsm_memory_index *tsm_memory_index_share(struct tsm_memory_index *x);
 void tsm_memory_index_free(struct tsm_memory_index *x);
 size_t tsm_memory_index_bytes(const struct tsm_memory_index *x);
-/* Appends the next n columns of tsm_memtable_made(). */
+/* Indexes the n columns (series and field) that the memtable has created since the last call. */
 void tsm_memory_index_add(struct tsm_memory_index *x, const struct tsm_made_column *made, size_t n);
 
 /* A view is a reader's snapshot of a shard's memtable indexes, oldest first. */
@@ -70,15 +70,17 @@ bool tsm_memory_has(const struct tsm_memory_view *v, struct tsm_str name);
 bool tsm_memory_names(const struct tsm_memory_view *v, struct tsm_str name,
                       const struct tsm_share_rule *rule, struct tsm_name_set *fields,
                       struct tsm_name_set *tags);
-/* Appends the arrivals of a measurement, or of all if name.p is NULL. Unless NULL, `seen` holds the
- * column to start at for each part of v, and is advanced just past the last arrival. */
+/* Appends the memtables' series of a measurement, or of all if name.p is NULL, once for each set of
+ * fields added together. Unless NULL, `seen` has a resume position per memtable, and is
+ * advanced. */
 void tsm_memory_arrivals(const struct tsm_memory_view *v, struct tsm_str name, size_t *seen,
                          struct tsm_arrivals *out);
-/* Appends the arrivals whose series may match w. `tags` is the measurement's sorted tag keys. */
+/* Appends the memtables' series of measurement `name` that may match the tag condition w, once for
+ * each set of fields added together. `tags` is the measurement's sorted tag keys. */
 int tsm_memory_select(const struct tsm_memory_view *v, struct tsm_str name,
                       const struct tsm_str *tags, size_t ntags, const struct tsm_wanted *w,
                       struct tsm_arrivals *out, struct tsm_err *err);
-/* Calls tsm_postings_values() for each memtable of v, and returns the largest count. */
+/* Passes a tag's values in each memtable to each(), if set. Returns the most in one memtable. */
 size_t tsm_memory_values(const struct tsm_memory_view *v, struct tsm_str name, struct tsm_str tag,
                          tsm_text_fn *each, void *ctx);
 

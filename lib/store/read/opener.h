@@ -7,7 +7,7 @@
 
 struct tsm_opener {
     const struct tsm_damage *damage; /* If NULL, no damage of the folder is skipped. */
-    bool unchecked;                  /* True if the caller has no use for a verdict. */
+    bool unchecked;                  /* True to skip comparing the folder with its inventory. */
     /* begin() closes the files of an earlier attempt, and makes room for n files. */
     void (*begin)(void *ctx, size_t n);
     /* open() opens file number `at` of the listing, or returns TSM_ENOTFOUND if it is gone. */

@@ -39,7 +39,8 @@ enum { TSM_DIGESTS_BUDGET = 1 << 18 };
  * keys, a field with two types, or damage (not reported here): the caller must read the shard. */
 const struct tsm_series_digests *tsm_series_digests_kept(const struct tsm_shard *s,
                                                          uint64_t *budget);
-/* Works like tsm_series_digests_kept(), for any small shard. The caller frees the result. */
+/* Computes uncached digests, which the caller frees, and subtracts the keys read from *budget.
+ * Returns NULL if the shard is large or damaged, or has unflushed values or mixed field types. */
 struct tsm_series_digests *tsm_series_digests_new(const struct tsm_shard *s, uint64_t *budget);
 /* Finds a measurement, or returns NULL. *hint, 0 at first, speeds up lookups in sorted order. */
 const struct tsm_series_digest *tsm_series_digests_find(const struct tsm_series_digests *o,

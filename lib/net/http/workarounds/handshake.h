@@ -31,7 +31,7 @@ struct tsm_handshakes {
 };
 
 int tsm_handshakes_init(struct tsm_handshakes *s, int64_t timeout, struct tsm_err *err);
-/* Resumes all connections, so that their daemon can be stopped. May be repeated. */
+/* Aborts all unfinished handshakes, so that libmicrohttpd can be stopped. May be repeated. */
 void tsm_handshakes_release(struct tsm_handshakes *s);
 
 /* The event loop calls these functions when a connection opens and closes, respectively. */
