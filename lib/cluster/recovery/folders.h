@@ -13,7 +13,7 @@ struct tsm_folders {
     const struct tsm_fs *fs;
     const char *dir;
     bool grouped; /* The node is configured as a member of a replicated group. */
-    bool repairs; /* The caller is a repair, which keeps meta.db and begins a new raft log. */
+    bool repairs; /* The caller repairs or converts the raft log, and keeps meta.db as it is. */
     bool yields;  /* A log that no longer fits the folders may be set aside. */
     bool dry_run; /* tsm_folders_reconcile() checks, but changes nothing. */
     void (*warn)(void *ctx, const char *message);
