@@ -79,9 +79,7 @@ struct tsm_str tsm_type_spans_encode(struct tsm_type_spans *l, struct tsm_arena 
     tsm_sort(l->items, l->n, sizeof *l->items, compare);
     for (size_t i = 0; i < l->n; i++) {
         const struct tsm_type_span *s = &l->items[i];
-        uint8_t offset[OFFSET];
-        tsm_put_be32(offset, (uint32_t)(l->n * OFFSET + out.len));
-        tsm_buf_add(&offsets, offset, OFFSET);
+        tsm_pack_be32(&offsets, (uint32_t)(l->n * OFFSET + out.len));
         tsm_pack_number(&out, s->policy);
         tsm_pack_text(&out, s->field);
         tsm_pack_number(&out, (uint64_t)(s->tmin ^ INT64_MIN));

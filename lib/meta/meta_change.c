@@ -54,22 +54,15 @@ static bool is_printable(uint32_t r)
 }
 
 /* Names that influxd lets a user give to a database or a policy. */
-static bool name_is_valid(struct tsm_str name)
-{
-    if (!tsm_meta_name_is_path(name) || memchr(name.p, '\\', name.n))
-        return false;
-    for (size_t i = 0; i < name.n;) {
-        uint32_t rune;
-        i += next_rune((const uint8_t *)name.p + i, name.n - i, &rune);
-        if (!is_printable(rune))
-            return false;
-    }
-    return true;
-}
-
 static int check_name(struct tsm_str name, struct tsm_err *err)
 {
-    return name_is_valid(name) ? TSM_OK : tsm_err_set(err, TSM_EQUERY, "invalid name");
+    bool valid = tsm_meta_name_is_path(name) && !memchr(name.p, '\\', name.n);
+    for (size_t i = 0; i < name.n && valid;) {
+        uint32_t rune;
+        i += next_rune((const uint8_t *)name.p + i, name.n - i, &rune);
+        valid = is_printable(rune);
+    }
+    return valid ? TSM_OK : tsm_err_set(err, TSM_EQUERY, "invalid name");
 }
 
 static int check_length(struct tsm_str name, struct tsm_err *err)

@@ -586,7 +586,6 @@ void tsm_meta_unref(const struct tsm_meta *shared)
 
 static void encode_group(const struct tsm_shard_group *g, struct tsm_buf *out)
 {
-    struct tsm_buf shard = {0};
     tsm_pb_put_varint(out, GROUP_ID, g->id);
     tsm_pb_put_varint(out, GROUP_START, (uint64_t)g->start);
     tsm_pb_put_varint(out, GROUP_END, (uint64_t)g->end);
@@ -596,14 +595,13 @@ static void encode_group(const struct tsm_shard_group *g, struct tsm_buf *out)
             tsm_pb_put_bytes(out, GROUP_SHARD, g->shard_bytes[i]);
             continue;
         }
-        tsm_buf_reset(&shard);
-        tsm_pb_put_varint(&shard, SHARD_ID, g->shards[i]);
-        tsm_pb_put_bytes(out, GROUP_SHARD, tsm_buf_view(&shard));
+        size_t start = out->len;
+        tsm_pb_put_varint(out, SHARD_ID, g->shards[i]);
+        tsm_pb_wrap(out, GROUP_SHARD, start);
     }
     if (g->truncated_at)
         tsm_pb_put_varint(out, GROUP_TRUNCATED, (uint64_t)g->truncated_at);
     tsm_buf_str(out, g->unknown);
-    tsm_buf_release(&shard);
 }
 
 static void encode_subscription(const struct tsm_subscription *s, struct tsm_buf *out)
@@ -619,20 +617,19 @@ static void encode_subscription(const struct tsm_subscription *s, struct tsm_buf
 
 static void encode_rp(const struct tsm_rp *rp, struct tsm_buf *out)
 {
-    struct tsm_buf part = {0};
     tsm_pb_put_bytes(out, RP_NAME, rp->name);
     tsm_pb_put_varint(out, RP_DURATION, (uint64_t)rp->duration);
     tsm_pb_put_varint(out, RP_GROUP_DURATION, (uint64_t)rp->shard_group_duration);
     tsm_pb_put_varint(out, RP_REPLICAS, rp->replica_n);
     for (size_t i = 0; i < rp->ngroups; i++) {
-        tsm_buf_reset(&part);
-        encode_group(&rp->groups[i], &part);
-        tsm_pb_put_bytes(out, RP_GROUP, tsm_buf_view(&part));
+        size_t start = out->len;
+        encode_group(&rp->groups[i], out);
+        tsm_pb_wrap(out, RP_GROUP, start);
     }
     for (size_t i = 0; i < rp->nsubscriptions; i++) {
-        tsm_buf_reset(&part);
-        encode_subscription(&rp->subscriptions[i], &part);
-        tsm_pb_put_bytes(out, RP_SUBSCRIPTION, tsm_buf_view(&part));
+        size_t start = out->len;
+        encode_subscription(&rp->subscriptions[i], out);
+        tsm_pb_wrap(out, RP_SUBSCRIPTION, start);
     }
     if (rp->created)
         tsm_pb_put_varint(out, RP_CREATED, rp->created);
@@ -641,27 +638,25 @@ static void encode_rp(const struct tsm_rp *rp, struct tsm_buf *out)
     if (rp->limits.past || rp->states_limits)
         tsm_pb_put_varint(out, RP_PAST_LIMIT, (uint64_t)rp->limits.past);
     tsm_buf_str(out, rp->unknown);
-    tsm_buf_release(&part);
 }
 
 static void encode_database(const struct tsm_database *db, struct tsm_buf *out)
 {
-    struct tsm_buf part = {0};
     tsm_pb_put_bytes(out, DATABASE_NAME, db->name);
     tsm_pb_put_bytes(out, DATABASE_DEFAULT, db->default_rp);
     for (size_t i = 0; i < db->nrps; i++) {
-        tsm_buf_reset(&part);
-        encode_rp(&db->rps[i], &part);
-        tsm_pb_put_bytes(out, DATABASE_RP, tsm_buf_view(&part));
+        size_t start = out->len;
+        encode_rp(&db->rps[i], out);
+        tsm_pb_wrap(out, DATABASE_RP, start);
     }
     for (size_t i = 0; i < db->ncontinuous; i++) {
-        tsm_buf_reset(&part);
-        tsm_pb_put_bytes(&part, CONTINUOUS_NAME, db->continuous[i].name);
-        tsm_pb_put_bytes(&part, CONTINUOUS_QUERY, db->continuous[i].query);
+        size_t start = out->len;
+        tsm_pb_put_bytes(out, CONTINUOUS_NAME, db->continuous[i].name);
+        tsm_pb_put_bytes(out, CONTINUOUS_QUERY, db->continuous[i].query);
         if (db->continuous[i].owner.n)
-            tsm_pb_put_bytes(&part, CONTINUOUS_OWNER, db->continuous[i].owner);
-        tsm_buf_str(&part, db->continuous[i].unknown);
-        tsm_pb_put_bytes(out, DATABASE_CONTINUOUS, tsm_buf_view(&part));
+            tsm_pb_put_bytes(out, CONTINUOUS_OWNER, db->continuous[i].owner);
+        tsm_buf_str(out, db->continuous[i].unknown);
+        tsm_pb_wrap(out, DATABASE_CONTINUOUS, start);
     }
     if (db->used_fields.n)
         tsm_pb_put_bytes(out, DATABASE_USED_FIELDS, db->used_fields);
@@ -669,29 +664,24 @@ static void encode_database(const struct tsm_database *db, struct tsm_buf *out)
     if (db->created)
         tsm_pb_put_varint(out, DATABASE_CREATED, db->created);
     tsm_buf_str(out, db->unknown);
-    tsm_buf_release(&part);
 }
 
 static void encode_user(const struct tsm_user *u, struct tsm_buf *out)
 {
-    struct tsm_buf privilege = {0};
     tsm_pb_put_bytes(out, USER_NAME, u->name);
     tsm_pb_put_bytes(out, USER_HASH, u->hash);
     tsm_pb_put_varint(out, USER_ADMIN, u->admin);
     for (size_t i = 0; i < u->nprivileges; i++) {
-        tsm_buf_reset(&privilege);
-        tsm_pb_put_bytes(&privilege, PRIVILEGE_DATABASE, u->privileges[i].database);
-        tsm_pb_put_varint(&privilege, PRIVILEGE_VALUE,
-                          (uint64_t)(int64_t)u->privileges[i].privilege);
-        tsm_pb_put_bytes(out, USER_PRIVILEGE, tsm_buf_view(&privilege));
+        size_t start = out->len;
+        tsm_pb_put_bytes(out, PRIVILEGE_DATABASE, u->privileges[i].database);
+        tsm_pb_put_varint(out, PRIVILEGE_VALUE, (uint64_t)(int64_t)u->privileges[i].privilege);
+        tsm_pb_wrap(out, USER_PRIVILEGE, start);
     }
     tsm_buf_str(out, u->unknown);
-    tsm_buf_release(&privilege);
 }
 
 void tsm_meta_encode(const struct tsm_meta *m, struct tsm_buf *out)
 {
-    struct tsm_buf part = {0};
     if (m->dense) {
         tsm_buf_str(out, DENSE_MARK);
         tsm_buf_byte(out, (uint8_t)('0' + m->dense));
@@ -705,30 +695,29 @@ void tsm_meta_encode(const struct tsm_meta *m, struct tsm_buf *out)
         tsm_pb_wrap(out, DATA_DATABASE, start);
     }
     for (size_t i = 0; i < m->nusers; i++) {
-        tsm_buf_reset(&part);
-        encode_user(&m->users[i], &part);
-        tsm_pb_put_bytes(out, DATA_USER, tsm_buf_view(&part));
+        size_t start = out->len;
+        encode_user(&m->users[i], out);
+        tsm_pb_wrap(out, DATA_USER, start);
     }
     tsm_pb_put_varint(out, DATA_MAX_NODE, m->max_node_id);
     tsm_pb_put_varint(out, DATA_MAX_GROUP, m->max_shard_group_id);
     tsm_pb_put_varint(out, DATA_MAX_SHARD, m->max_shard_id);
     for (size_t i = 0; i < m->credentials.n; i++) {
-        tsm_buf_reset(&part);
-        tsm_credential_entry_encode(&m->credentials.items[i], &part);
-        tsm_pb_put_bytes(out, DATA_CREDENTIAL, tsm_buf_view(&part));
+        size_t start = out->len;
+        tsm_credential_entry_encode(&m->credentials.items[i], out);
+        tsm_pb_wrap(out, DATA_CREDENTIAL, start);
     }
     for (size_t i = 0; i < m->stores.n; i++) {
-        tsm_buf_reset(&part);
-        tsm_store_entry_encode(&m->stores.items[i], &part);
-        tsm_pb_put_bytes(out, DATA_STORE, tsm_buf_view(&part));
+        size_t start = out->len;
+        tsm_store_entry_encode(&m->stores.items[i], out);
+        tsm_pb_wrap(out, DATA_STORE, start);
     }
     if (m->map.version) {
-        tsm_buf_reset(&part);
-        tsm_group_map_encode(&m->map, &part);
-        tsm_pb_put_bytes(out, DATA_MAP, tsm_buf_view(&part));
+        size_t start = out->len;
+        tsm_group_map_encode(&m->map, out);
+        tsm_pb_wrap(out, DATA_MAP, start);
     }
     tsm_buf_str(out, m->unknown);
-    tsm_buf_release(&part);
 }
 
 void tsm_meta_encode_sealed(const struct tsm_meta *m, struct tsm_buf *out)

@@ -89,20 +89,20 @@ static const struct field member_fields[] = {
 };
 
 struct group_message {
-    uint64_t number, id, heard, told, level, draining, copy_of, last_drop;
-    struct tsm_texts members, unconfirmed;
+    struct tsm_group_entry entry;
+    struct tsm_texts members; /* encoded */
 };
 static const struct field group_fields[] = {
-    {1, NUMBER, offsetof(struct group_message, number)},
-    {2, NUMBER, offsetof(struct group_message, id)},
+    {1, NUMBER, offsetof(struct group_message, entry.number)},
+    {2, NUMBER, offsetof(struct group_message, entry.id)},
     {3, TEXTS, offsetof(struct group_message, members)},
-    {4, NUMBER, offsetof(struct group_message, told)},
-    {5, NUMBER, offsetof(struct group_message, level)},
-    {20, NUMBER, offsetof(struct group_message, heard)},
-    {21, NUMBER, offsetof(struct group_message, copy_of)},
-    {35, NUMBER, offsetof(struct group_message, draining)},
-    {40, TEXTS, offsetof(struct group_message, unconfirmed)},
-    {41, NUMBER, offsetof(struct group_message, last_drop)},
+    {4, NUMBER, offsetof(struct group_message, entry.told)},
+    {5, NUMBER, offsetof(struct group_message, entry.level)},
+    {20, NUMBER, offsetof(struct group_message, entry.heard)},
+    {21, NUMBER, offsetof(struct group_message, entry.copy_of)},
+    {35, NUMBER, offsetof(struct group_message, entry.draining)},
+    {40, TEXTS, offsetof(struct group_message, entry.unconfirmed)},
+    {41, NUMBER, offsetof(struct group_message, entry.last_drop)},
 };
 
 static const struct field fence_fields[] = {
@@ -112,22 +112,21 @@ static const struct field fence_fields[] = {
 };
 
 struct map_message {
-    uint64_t version, epoch, last_group, fence, cluster, keeper, succession, heir_of;
-    struct tsm_texts groups, fences;
-    struct tsm_numbers dropped;
+    struct tsm_group_map map;
+    struct tsm_texts groups, fences; /* encoded */
 };
 static const struct field map_fields[] = {
-    {1, NUMBER, offsetof(struct map_message, version)},
-    {2, NUMBER, offsetof(struct map_message, epoch)},
-    {3, NUMBER, offsetof(struct map_message, last_group)},
+    {1, NUMBER, offsetof(struct map_message, map.version)},
+    {2, NUMBER, offsetof(struct map_message, map.epoch)},
+    {3, NUMBER, offsetof(struct map_message, map.last_group)},
     {4, TEXTS, offsetof(struct map_message, groups)},
-    {5, NUMBERS, offsetof(struct map_message, dropped)},
-    {6, NUMBER, offsetof(struct map_message, fence)},
+    {5, NUMBERS, offsetof(struct map_message, map.dropped)},
+    {6, NUMBER, offsetof(struct map_message, map.fence)},
     {7, TEXTS, offsetof(struct map_message, fences)},
-    {20, NUMBER, offsetof(struct map_message, cluster)},
-    {21, NUMBER, offsetof(struct map_message, keeper)},
-    {22, NUMBER, offsetof(struct map_message, succession)},
-    {23, NUMBER, offsetof(struct map_message, heir_of)},
+    {20, NUMBER, offsetof(struct map_message, map.cluster)},
+    {21, NUMBER, offsetof(struct map_message, map.keeper)},
+    {22, NUMBER, offsetof(struct map_message, map.succession)},
+    {23, NUMBER, offsetof(struct map_message, map.heir_of)},
 };
 
 static const struct field placement_fields[] = {
@@ -163,26 +162,10 @@ static void add_message(struct tsm_arena *a, struct tsm_texts *list, const void 
 void tsm_group_map_encode(const struct tsm_group_map *map, struct tsm_buf *out)
 {
     struct tsm_arena a = {0};
-    struct map_message m = {.version = map->version,
-                            .epoch = map->epoch,
-                            .last_group = map->last_group,
-                            .fence = map->fence,
-                            .cluster = map->cluster,
-                            .keeper = map->keeper,
-                            .succession = map->succession,
-                            .heir_of = map->heir_of,
-                            .dropped = map->dropped};
+    struct map_message m = {.map = *map};
     for (size_t i = 0; i < map->ngroups; i++) {
         const struct tsm_group_entry *g = &map->groups[i];
-        struct group_message group = {.number = g->number,
-                                      .id = g->id,
-                                      .told = g->told,
-                                      .heard = g->heard,
-                                      .copy_of = g->copy_of,
-                                      .level = g->level,
-                                      .unconfirmed = g->unconfirmed,
-                                      .last_drop = g->last_drop,
-                                      .draining = g->draining};
+        struct group_message group = {.entry = *g};
         for (size_t k = 0; k < g->nmembers; k++)
             add_message(&a, &group.members, &g->members[k], member_fields, COUNT(member_fields));
         add_message(&a, &m.groups, &group, group_fields, COUNT(group_fields));
@@ -198,30 +181,14 @@ bool tsm_group_map_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_
     struct map_message m = {0};
     if (!decode(bytes, a, &m, map_fields, COUNT(map_fields)))
         return false;
-    *map = (struct tsm_group_map){.version = m.version,
-                                  .epoch = m.epoch,
-                                  .fence = m.fence,
-                                  .cluster = m.cluster,
-                                  .keeper = m.keeper,
-                                  .succession = m.succession,
-                                  .heir_of = m.heir_of,
-                                  .last_group = m.last_group,
-                                  .dropped = m.dropped};
+    *map = m.map;
     for (size_t i = 0; i < m.groups.n; i++) {
         struct group_message group = {0};
         if (!decode(m.groups.items[i], a, &group, group_fields, COUNT(group_fields)))
             return false;
         TSM_META_ROOM(a, map->groups, map->ngroups, map->capgroups);
         struct tsm_group_entry *g = &map->groups[map->ngroups++];
-        *g = (struct tsm_group_entry){.number = group.number,
-                                      .id = group.id,
-                                      .told = group.told,
-                                      .heard = group.heard,
-                                      .copy_of = group.copy_of,
-                                      .level = group.level,
-                                      .unconfirmed = group.unconfirmed,
-                                      .last_drop = group.last_drop,
-                                      .draining = group.draining};
+        *g = group.entry;
         for (size_t k = 0; k < group.members.n; k++) {
             TSM_META_ROOM(a, g->members, g->nmembers, g->capmembers);
             g->members[g->nmembers] = (struct tsm_group_member){0};

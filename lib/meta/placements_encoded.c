@@ -54,17 +54,14 @@ static void encode_from(const struct tsm_database *db, size_t from, struct tsm_b
                         struct entry *entries)
 {
     const struct tsm_placement **sorted = tsm_placements_sorted(db, from);
-    struct tsm_buf part = {0};
     for (size_t i = 0; i < db->nplacements - from; i++) {
         size_t before = out->len;
-        tsm_buf_reset(&part);
-        tsm_placement_encode(sorted[i], &part);
-        tsm_pb_put_bytes(out, TSM_DATABASE_PLACEMENT, tsm_buf_view(&part));
+        tsm_placement_encode(sorted[i], out);
+        tsm_pb_wrap(out, TSM_DATABASE_PLACEMENT, before);
         if (entries)
             entries[i] = (struct entry){(uint32_t)(sorted[i] - db->placements),
                                         (uint32_t)(out->len - before)};
     }
-    tsm_buf_release(&part);
     tsm_free(sorted);
 }
 
