@@ -242,10 +242,8 @@ static void take_map(const void *ctx, struct tsm_manifest *m)
     for (size_t i = 0; i < map->ngroups; i++)
         map->groups[i].nmembers = 0;
     for (size_t i = 0; i < m->n; i++)
-        if (!tsm_backup_file_is_live(&m->meta, &m->files[i])) {
-            tsm_manifest_close(m, &m->files[i]);
+        if (!tsm_backup_file_is_live(&m->meta, &m->files[i]))
             m->files[i].name = NULL;
-        }
     tsm_manifest_sort(m);
 }
 

@@ -11,6 +11,7 @@
 #include "format/influx_wal.h"
 #include "format/tail.h"
 #include "format/wal.h"
+#include "meta/meta_rules.h"
 #include "store/disk/data_dir.h"
 #include "store/inventory/inventory.h"
 #include "base/banned.h"
@@ -297,12 +298,6 @@ void tsm_manifest_to_snapshot(const struct tsm_manifest *m, struct tsm_snapshot 
     }
 }
 
-static bool is_name(struct tsm_str s)
-{
-    return s.n && !memchr(s.p, '/', s.n) && !memchr(s.p, '\0', s.n) &&
-           !tsm_str_eq(s, TSM_STR(".")) && !tsm_str_eq(s, TSM_STR(".."));
-}
-
 int tsm_manifest_from_snapshot(const struct tsm_snapshot *s, struct tsm_manifest *m,
                                struct tsm_err *err)
 {
@@ -316,7 +311,8 @@ int tsm_manifest_from_snapshot(const struct tsm_snapshot *s, struct tsm_manifest
                                         .size = from->size,
                                         .digest = from->digest,
                                         .mtime = from->mtime};
-            if (!is_name(f.db) || !is_name(f.rp) || !is_name(from->name) ||
+            if (!tsm_meta_name_is_path(f.db) || !tsm_meta_name_is_path(f.rp) ||
+                !tsm_meta_name_is_path(from->name) ||
                 (tsm_file_kind(f.name) == TSM_KIND_OTHER && !tsm_backup_file_is_shard(&f)))
                 return tsm_err_set(err, TSM_ECORRUPT, "has a file with a wrong name");
             tsm_manifest_add(m, &f);

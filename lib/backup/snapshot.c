@@ -155,15 +155,10 @@ int tsm_snapshot_decode(const uint8_t *p, size_t len, struct tsm_snapshot *s, st
 
 /* ---- files ---- */
 
-static bool is_wanted(struct tsm_str name)
+static bool is_wanted(const char *name)
 {
-    static const char *const ends[] = {".tsm", ".tsm" TSM_TAIL_SUFFIX, ".tombstone"};
-    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
-        struct tsm_str end = tsm_str_of(ends[i]);
-        if (name.n > end.n && memcmp(name.p + name.n - end.n, end.p, end.n) == 0)
-            return true;
-    }
-    return false;
+    return tsm_has_suffix(name, ".tsm") || tsm_has_suffix(name, ".tsm" TSM_TAIL_SUFFIX) ||
+           tsm_has_suffix(name, ".tombstone");
 }
 
 int tsm_snapshot_list_shard(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
@@ -176,7 +171,7 @@ int tsm_snapshot_list_shard(const struct tsm_fs *fs, const char *dir, struct tsm
     struct tsm_snapshot_shard *s = NULL;
     for (size_t i = 0; i < l.entries.n && rc == TSM_OK; i++) {
         struct tsm_str name = tsm_str_of(l.entries.names[i]);
-        if (!is_wanted(name))
+        if (!is_wanted(name.p))
             continue;
         struct tsm_fs_stat st;
         bool there;

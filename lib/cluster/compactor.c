@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/job.h"
+#include "base/pack.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/dense.h"
@@ -195,7 +196,7 @@ void tsm_compactor_add(struct tsm_compactor *c, struct tsm_str body, struct tsm_
         j->line = tsm_strndup(body.p + HEAD, body.n - HEAD);
         rc = tsm_compaction_parse(tsm_str(j->line, body.n - HEAD), &j->arena, &j->item, &err);
     }
-    if (rc == TSM_OK && j->item.dense && tsm_node_dense(c->node) < TSM_DENSE_COLD)
+    if (rc == TSM_OK && j->item.dense && tsm_engine_dense(c->node->engine) < TSM_DENSE_COLD)
         rc = tsm_err_set(&err, TSM_ENOTFOUND, "the group takes no dense files: see --dense");
     j->own = own;
     if (rc != TSM_OK) {
@@ -241,9 +242,8 @@ int tsm_compactor_propose(struct tsm_compactor *c, struct tsm_compactor_call *ca
                           struct tsm_err *err)
 {
     struct tsm_buf body = {0};
-    tsm_put_be64(tsm_buf_room(&body, HEAD), max_size);
-    tsm_put_be64(body.data + 8, io_limit);
-    body.len = HEAD;
+    tsm_pack_be64(&body, max_size);
+    tsm_pack_be64(&body, io_limit);
     tsm_buf_str(&body, line);
     call->own = (struct tsm_own){.done = on_done, .node = c->node};
     call->own.proposal.bytes = tsm_entry_body(TSM_ENTRY_COMPACT, tsm_buf_view(&body),
@@ -258,40 +258,26 @@ int tsm_compactor_propose(struct tsm_compactor *c, struct tsm_compactor_call *ca
 /* The planner waits for its own calls. */
 struct planned {
     struct tsm_compactor_call call; /* first */
-    struct tsm_compactor *compactor;
-    bool done;
-    int code;
-    struct tsm_err err;
+    struct tsm_waiter waiter;
 };
 
 static void planned_done(struct tsm_compactor_call *call, int code, const char *message)
 {
-    struct planned *p = (struct planned *)call;
-    struct tsm_compactor *c = p->compactor;
-    pthread_mutex_lock(&c->mutex);
-    p->done = true;
-    p->code = code == TSM_OK ? TSM_OK : tsm_err_set(&p->err, code, "%s", message);
-    pthread_cond_broadcast(&c->changed);
-    pthread_mutex_unlock(&c->mutex);
+    tsm_waiter_done(&((struct planned *)call)->waiter, code, message);
 }
 
 static int run_in_group(struct tsm_compactor *c, const struct tsm_compaction *item,
                         struct tsm_err *err)
 {
-    struct planned p = {.call.done = planned_done, .compactor = c};
+    struct planned p = {.call.done = planned_done};
     struct tsm_buf line = {0};
+    tsm_waiter_init(&p.waiter);
     tsm_compaction_print(&line, item);
     int rc = tsm_compactor_propose(c, &p.call, tsm_str((char *)line.data, line.len - 1), 0, 0, err);
     tsm_buf_release(&line);
     if (rc != TSM_OK)
-        return rc;
-    pthread_mutex_lock(&c->mutex);
-    while (!p.done)
-        pthread_cond_wait(&c->changed, &c->mutex);
-    pthread_mutex_unlock(&c->mutex);
-    if (p.code != TSM_OK)
-        *err = p.err;
-    return p.code;
+        tsm_waiter_done(&p.waiter, rc, "");
+    return tsm_waiter_wait(&p.waiter, rc == TSM_OK ? err : NULL);
 }
 
 static int execute(void *ctx, const struct tsm_compaction *item, struct tsm_err *err)
@@ -331,7 +317,7 @@ static int compact_shard(struct tsm_compactor *c, struct tsm_str db, struct tsm_
     char *dir = tsm_path_shard(c->node->dir, db, rp, shard);
     struct rest *rest = &c->rests[shard % RESTING];
     uint64_t stamp = tsm_shard_stamp(c->node->fs, dir);
-    enum tsm_dense dense = tsm_node_dense(c->node);
+    enum tsm_dense dense = tsm_engine_dense(c->node->engine);
     bool rests = stamp && rest->shard == shard && rest->dense == dense && rest->stamp == stamp &&
                  tsm_monotonic() < rest->until;
     if (rests || (c->early && !tsm_compaction_finds_inherited(c->node->fs, dir))) {

@@ -6,11 +6,6 @@
 #include "cluster/stores.h"
 #include "base/banned.h"
 
-enum tsm_dense tsm_node_dense(struct tsm_data_node *n)
-{
-    return tsm_engine_dense(n->engine);
-}
-
 static int check_choice(struct tsm_data_node *n, enum tsm_dense choice, struct tsm_err *err)
 {
     if (choice == TSM_DENSE_OFF) {
@@ -35,17 +30,12 @@ static int check_choice(struct tsm_data_node *n, enum tsm_dense choice, struct t
 int tsm_node_choose_dense(struct tsm_data_node *n, enum tsm_dense choice, struct tsm_err *err)
 {
     int rc = n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
-    enum tsm_dense now = tsm_node_dense(n);
+    enum tsm_dense now = tsm_engine_dense(n->engine);
     if (rc != TSM_OK || tsm_dense_after(now, choice) == now)
         return rc;
-    struct tsm_buf bytes = {0};
-    tsm_map_edit_encode(&(struct tsm_map_edit){.kind = TSM_MAP_DENSE, .state = choice}, &bytes);
-    struct tsm_change c = {.map = tsm_buf_view(&bytes), .now = tsm_now()};
+    const struct tsm_map_edit e = {.kind = TSM_MAP_DENSE, .state = choice};
     rc = check_choice(n, choice, err);
-    if (rc == TSM_OK)
-        rc = tsm_node_propose_change(n, &c, err);
-    tsm_buf_release(&bytes);
-    return rc;
+    return rc == TSM_OK ? tsm_node_propose_edit(n, &e, err) : rc;
 }
 
 static void follow_option(struct tsm_data_node *n, struct tsm_dense_keeping *k)
@@ -64,7 +54,7 @@ static void follow_option(struct tsm_data_node *n, struct tsm_dense_keeping *k)
  * in whatever way: by a compaction, a drop, or for the files of another member. */
 static void end_way_back(struct tsm_data_node *n, struct tsm_dense_keeping *k)
 {
-    enum tsm_dense now = tsm_node_dense(n);
+    enum tsm_dense now = tsm_engine_dense(n->engine);
     if (now != k->seen)
         k->due = k->pause = 0;
     k->seen = now;

@@ -9,7 +9,6 @@
 
 #include "cluster/data_node_impl.h"
 
-enum tsm_dense tsm_node_dense(struct tsm_data_node *n);
 /* Proposes a choice, and waits until it holds here. TSM_EQUERY: a member or a store does not know
  * dense files, or there still are some for TSM_DENSE_OFF. */
 int tsm_node_choose_dense(struct tsm_data_node *n, enum tsm_dense choice, struct tsm_err *err);

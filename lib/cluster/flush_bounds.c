@@ -1,6 +1,7 @@
 /* cluster/flush_bounds.c: derives the thresholds for a flush from the overhead of its keys. */
 #include "cluster/flush_bounds.h"
 
+#include "base/num.h"
 #include "meta/level.h"
 #include "base/banned.h"
 
@@ -14,15 +15,10 @@ enum {
     MOST_INTERVALS = 6,
 };
 
-static uint64_t at_most(uint64_t bytes, uint64_t mb)
-{
-    return bytes < mb << 20 ? bytes : mb << 20;
-}
-
 uint64_t tsm_flush_log_bytes(uint64_t overhead, uint64_t level)
 {
-    uint64_t usual = at_most(overhead * LOG_PER_OVERHEAD, LOG_MB);
-    uint64_t longer = at_most(overhead * LONG_LOG_PER_OVERHEAD, LONG_LOG_MB);
+    uint64_t usual = tsm_min_u64(overhead * LOG_PER_OVERHEAD, (uint64_t)LOG_MB << 20);
+    uint64_t longer = tsm_min_u64(overhead * LONG_LOG_PER_OVERHEAD, (uint64_t)LONG_LOG_MB << 20);
     if (level < TSM_LEVEL_LIMITS)
         return 0;
     return level >= TSM_LEVEL_LONG_LOG && longer > usual ? longer : usual;

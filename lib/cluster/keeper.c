@@ -114,13 +114,6 @@ static void look_for_neighbour(struct tsm_data_node *n, bool *told)
     *told = there;
 }
 
-/* In a group the leader says when. */
-static void flush(struct tsm_data_node *n)
-{
-    if (tsm_node_leads(n))
-        tsm_node_flush(n, NULL);
-}
-
 /* After a start, so that this node knows the level of its group. Without a leader it would wait. */
 static void catch_up(struct tsm_data_node *n)
 {
@@ -150,8 +143,8 @@ void *tsm_node_keeper_main(void *arg)
     int64_t retention_at = tsm_monotonic(), neighbour_at = retention_at, stopped_at = 0;
     while (tsm_job_wait(&n->keeper_thread, LOOK_MS * TSM_MSEC)) {
         int64_t now = tsm_monotonic();
-        if (tsm_node_flush_is_due(n, now))
-            flush(n);
+        if (tsm_node_flush_is_due(n, now) && tsm_node_leads(n)) /* the leader says when */
+            tsm_node_flush(n, NULL);
         catch_up(n);
         tsm_node_raise_level(n);
         tsm_node_keep_dense(n, &dense);

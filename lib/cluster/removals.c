@@ -53,10 +53,10 @@ static bool is_end(int rc)
     return rc == TSM_OK || rc == TSM_EQUERY;
 }
 
-static void answer(struct tsm_node_removal *r, int rc, const struct tsm_err *err)
+static void answer(struct tsm_node_removal *r, int rc, const char *message)
 {
     if (r->own)
-        r->own->done(r->own, rc, err->msg);
+        r->own->done(r->own, rc, message);
     r->own = NULL;
 }
 
@@ -117,7 +117,7 @@ static bool try_removal(struct tsm_data_node *n, struct tsm_node_removal *r)
         tsm_taps_changed(n->taps, r->index, rc);
         if (!r->own && r->tries)
             tsm_node_say(n, "a delete that had to wait is done");
-        answer(r, rc, &err);
+        answer(r, rc, err.msg);
         return true;
     }
     if (r->tries == 0)
@@ -125,7 +125,7 @@ static bool try_removal(struct tsm_data_node *n, struct tsm_node_removal *r)
     if (rc != TSM_ELOCKED) { /* a compaction ends soon */
         struct tsm_err told;
         rc = tsm_err_set(&told, TSM_EBUSY, "%.900s; it is tried again until it succeeds", err.msg);
-        answer(r, rc, &told);
+        answer(r, rc, told.msg);
     }
     return false;
 }
@@ -164,12 +164,14 @@ static void take_out(struct tsm_data_node *n, struct tsm_node_removal *r)
     tsm_free(r);
 }
 
-static void give_up(struct tsm_node_removal *r)
+/* Ends all removals that are left. done: the next start need not carry them out. */
+static void end_all(struct tsm_data_node *n, bool done, int rc, const char *message)
 {
-    struct tsm_err err;
-    int rc = tsm_err_set(&err, TSM_ECLOSING, "shutting down; the next start does it");
-    tsm_change_end(r->run, false);
-    answer(r, rc, &err);
+    while (n->removals) {
+        tsm_change_end(n->removals->run, done);
+        answer(n->removals, rc, message);
+        take_out(n, n->removals);
+    }
 }
 
 void *tsm_node_removals_main(void *node)
@@ -198,11 +200,7 @@ void *tsm_node_removals_main(void *node)
             tsm_cond_wait_for(&n->removing, &n->mutex, wait);
         }
     }
-    for (struct tsm_node_removal *r; (r = n->removals);) {
-        n->removals = r->next;
-        give_up(r);
-        tsm_free(r);
-    }
+    end_all(n, false, TSM_ECLOSING, "shutting down; the next start does it");
     pthread_mutex_unlock(&n->mutex);
     return NULL;
 }
@@ -225,16 +223,10 @@ void tsm_node_settle_removals(struct tsm_data_node *n)
 
 void tsm_node_cancel_removals(struct tsm_data_node *n)
 {
-    static const struct tsm_err installed = {.msg = "the data of another member has it"};
     pthread_mutex_lock(&n->mutex);
     while (n->removes_now)
         pthread_cond_wait(&n->removing, &n->mutex);
-    for (struct tsm_node_removal *r; (r = n->removals);) {
-        n->removals = r->next;
-        tsm_change_end(r->run, true);
-        answer(r, TSM_EUNKNOWN, &installed);
-        tsm_free(r);
-    }
+    end_all(n, true, TSM_EUNKNOWN, "the data of another member has it");
     pthread_cond_broadcast(&n->removing);
     pthread_mutex_unlock(&n->mutex);
 }

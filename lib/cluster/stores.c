@@ -239,13 +239,6 @@ static bool go_on(void *ctx, const struct tsm_store_repair *r)
     return valid && !atomic_load(&s->stop) && tsm_node_leads(s->node);
 }
 
-static uint64_t group_of(const struct tsm_stores *s)
-{
-    struct tsm_raft_status st;
-    tsm_raft_status(s->node->raft, &st);
-    return st.cluster;
-}
-
 static void begin_round(struct round *o, struct tsm_stores *s)
 {
     *o = (struct round){.s = s, .settings = s->settings};
@@ -286,7 +279,8 @@ static void end_round(struct round *o)
 static void tell_list(const struct round *o)
 {
     struct tsm_buf text = {0};
-    tsm_buf_printf(&text, "replicas %u group %016" PRIx64 "\n", o->s->opt.replicas, group_of(o->s));
+    tsm_buf_printf(&text, "replicas %u group %016" PRIx64 "\n", o->s->opt.replicas,
+                   tsm_node_group_id(o->s->node));
     for (size_t i = 0; i < o->n; i++)
         if (o->stores[i].takes)
             tsm_buf_printf(&text, "%s\n", o->stores[i].url);
@@ -489,7 +483,7 @@ static int check_old_files(struct tsm_stores *s, struct tsm_store_client *c, con
     int rc = listed ? TSM_ENOTFOUND : tsm_store_get(c, TSM_STORE_LIST, &all, err);
     if (rc == TSM_OK) {
         const char *group = strstr(tsm_buf_cstr(&list), " group ");
-        if (group && strtoull(group + sizeof " group", NULL, 16) == group_of(s))
+        if (group && strtoull(group + sizeof " group", NULL, 16) == tsm_node_group_id(s->node))
             rc = tsm_store_list(c, "", find_file, &any, err);
     }
     tsm_buf_release(&list);

@@ -1,6 +1,7 @@
 /* pool/pool.c: what all kinds of pools have in common. */
 #include "pool/pool.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -31,8 +32,7 @@ static int open_kind(const struct tsm_pool_options *opt, struct tsm_pool **p, st
         return tsm_pool_open_folder(opt, opt->url + 7, p, err);
     if (strncmp(opt->url, "http://", 7) == 0 || strncmp(opt->url, "https://", 8) == 0) {
         size_t at = find_prefix(opt->url);
-        return at ? tsm_pool_open_part(opt, at, tsm_pool_open_stores, p, err)
-                  : tsm_pool_open_stores(opt, p, err);
+        return at ? tsm_pool_open_part(opt, at, p, err) : tsm_pool_open_stores(opt, p, err);
     }
     return tsm_err_set(err, TSM_EUSAGE,
                        "pool '%s': is none of s3://BUCKET/PREFIX, file:///PATH and http://STORE,…",
@@ -103,18 +103,8 @@ void tsm_pool_sort(struct tsm_pool_entries *e)
 
 const struct tsm_pool_entry *tsm_pool_find(const struct tsm_pool_entries *e, const char *name)
 {
-    size_t lo = 0, hi = e->n;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        int c = strcmp(e->items[mid].name, name);
-        if (c == 0)
-            return &e->items[mid];
-        if (c < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return NULL;
+    const struct tsm_pool_entry key = {.name = (char *)name};
+    return e->n ? bsearch(&key, e->items, e->n, sizeof key, compare) : NULL;
 }
 
 void tsm_pool_entries_release(struct tsm_pool_entries *e)

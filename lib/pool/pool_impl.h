@@ -14,11 +14,9 @@ int tsm_pool_open_folder(const struct tsm_pool_options *opt, const char *place, 
 int tsm_pool_open_stores(const struct tsm_pool_options *opt, struct tsm_pool **p,
                          struct tsm_err *err);
 
-typedef int tsm_pool_open_fn(const struct tsm_pool_options *opt, struct tsm_pool **p,
-                             struct tsm_err *err);
-/* The part of a pool with the prefix that begins at opt->url + at. open: opens all of that pool. */
-int tsm_pool_open_part(const struct tsm_pool_options *opt, size_t at, tsm_pool_open_fn *open,
-                       struct tsm_pool **p, struct tsm_err *err);
+/* The part of a pool of stores with the prefix that begins at opt->url + at. */
+int tsm_pool_open_part(const struct tsm_pool_options *opt, size_t at, struct tsm_pool **p,
+                       struct tsm_err *err);
 
 /* Whether it can stand in front of names: its characters need no encoding. */
 bool tsm_pool_is_place(const char *text);

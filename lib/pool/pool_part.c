@@ -1,6 +1,6 @@
 /*
- * pool/pool_part.c: the objects of another pool whose names begin with a prefix. So several data
- * directories, such as those of several groups, share the same stores.
+ * pool/pool_part.c: the objects of a pool of stores whose names begin with a prefix. So several
+ * data directories, such as those of several groups, share the same stores.
  */
 #include <string.h>
 
@@ -69,8 +69,6 @@ static int ask(struct tsm_pool *pool, const struct tsm_pool_question *q, struct 
     struct part *p = (struct part *)pool;
     struct tsm_pool_question all = *q;
     struct tsm_arena a = {0};
-    if (!p->all->ask)
-        return tsm_err_set(err, TSM_EUSAGE, "the pool answers no questions");
     struct tsm_str *names = tsm_arena_calloc(&a, (q->nobjects + 1) * sizeof *names);
     for (size_t i = 0; i < q->nobjects; i++)
         names[i] = tsm_str_of(tsm_arena_printf(&a, "%s%.*s", tsm_buf_cstr(&p->prefix),
@@ -84,8 +82,7 @@ static int ask(struct tsm_pool *pool, const struct tsm_pool_question *q, struct 
 static void distrust(struct tsm_pool *pool, const char *name)
 {
     struct part *p = (struct part *)pool;
-    if (p->all->distrust)
-        p->all->distrust(p->all, full_name(p, name));
+    p->all->distrust(p->all, full_name(p, name));
 }
 
 static void free_part(struct tsm_pool *pool)
@@ -107,8 +104,8 @@ static char *full_url(const struct part *p)
                         (const char *)p->prefix.data, p->all->url + n);
 }
 
-int tsm_pool_open_part(const struct tsm_pool_options *opt, size_t at, tsm_pool_open_fn *open,
-                       struct tsm_pool **out, struct tsm_err *err)
+int tsm_pool_open_part(const struct tsm_pool_options *opt, size_t at, struct tsm_pool **out,
+                       struct tsm_err *err)
 {
     struct part *p = tsm_calloc(1, sizeof *p);
     struct tsm_pool_options all = *opt;
@@ -126,7 +123,7 @@ int tsm_pool_open_part(const struct tsm_pool_options *opt, size_t at, tsm_pool_o
     tsm_buf_printf(&p->url, "%.*s%s", (int)at - 1, opt->url, opt->url + strcspn(opt->url, "?"));
     all.url = tsm_buf_cstr(&p->url);
     if (rc == TSM_OK)
-        rc = open(&all, &p->all, err);
+        rc = tsm_pool_open_stores(&all, &p->all, err);
     if (rc == TSM_OK) {
         p->pool.url = full_url(p);
         *out = &p->pool;

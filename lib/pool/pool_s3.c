@@ -337,9 +337,13 @@ static int finish(struct request *r, const char *name, int rc, struct tsm_err *e
     return rc == TSM_OK || rc == TSM_ESTOP ? rc : tsm_err_wrap(err, rc, "%s", name);
 }
 
-static char *target_of(const struct s3 *s, const char *name)
+static int run_object(struct request *r, const char *name, struct tsm_err *err)
 {
-    return tsm_asprintf("/%s%s", s->prefix, name);
+    char *target = tsm_asprintf("/%s%s", r->s3->prefix, name);
+    r->target = target;
+    int rc = run(r, err);
+    tsm_free(target);
+    return rc;
 }
 
 /* ---- the functions of a pool ----------------------------------------------------------------- */
@@ -416,13 +420,11 @@ static int put_once(struct s3 *s, const char *name, const struct tsm_map_file *m
     int rc = sums_of(s, m, &sums, err);
     if (rc != TSM_OK)
         return rc;
-    char *target = target_of(s, name);
     struct request r = {.s3 = s,
-                        .target = target,
                         .transfer = {.method = "PUT", .body = m},
                         .md5 = s->crc == CRC_CHECKED ? NULL : sums.md5,
                         .crc = s->crc == CRC_OFFERED || s->crc == CRC_CHECKED ? sums.crc : NULL};
-    rc = run(&r, err);
+    rc = run_object(&r, name, err);
     /* Stores have no common words for a checksum that they do not want, or miss. */
     bool declined = r.crc && rc == TSM_EIO && !is_mismatch(&r.transfer) &&
                     (r.transfer.status == 400 || r.transfer.status == 501);
@@ -431,7 +433,6 @@ static int put_once(struct s3 *s, const char *name, const struct tsm_map_file *m
         s->crc = !declined && r.crc_fits ? CRC_CHECKED : CRC_IGNORED;
     bool doubtful = r.md5 && !r.encrypted && !s->opaque_etags &&
                     strlen(r.etag) == strlen(sums.hex) && strcasecmp(r.etag, sums.hex) != 0;
-    tsm_free(target);
     rc = finish(&r, name, rc, err);
     return rc == TSM_OK && doubtful ? read_back(s, name, m, err) : rc;
 }
@@ -450,34 +451,27 @@ static int get(struct tsm_pool *p, const char *name, uint64_t offset, uint64_t s
     struct s3 *s = (struct s3 *)p;
     if (size == 0)
         return TSM_OK;
-    char *target = target_of(s, name);
     struct request r = {.s3 = s,
-                        .target = target,
                         .transfer = {.method = "GET"},
                         .range = {.offset = offset, .size = size, .take = take, .ctx = ctx}};
-    int rc = run(&r, err);
+    int rc = run_object(&r, name, err);
     if ((rc == TSM_OK && size != TSM_POOL_TO_END && r.range.size) || r.transfer.status == 416)
         rc = tsm_err_set(err, TSM_ECORRUPT, "is too short");
-    tsm_free(target);
     return finish(&r, name, rc, err);
 }
 
 static int head(struct tsm_pool *p, const char *name, uint64_t *size, struct tsm_err *err)
 {
-    char *target = target_of((struct s3 *)p, name);
-    struct request r = {.s3 = (struct s3 *)p, .target = target, .transfer = {.method = "HEAD"}};
-    int rc = run(&r, err);
+    struct request r = {.s3 = (struct s3 *)p, .transfer = {.method = "HEAD"}};
+    int rc = run_object(&r, name, err);
     *size = r.length;
-    tsm_free(target);
     return finish(&r, name, rc, err);
 }
 
 static int remove_object(struct tsm_pool *p, const char *name, struct tsm_err *err)
 {
-    char *target = target_of((struct s3 *)p, name);
-    struct request r = {.s3 = (struct s3 *)p, .target = target, .transfer = {.method = "DELETE"}};
-    int rc = run(&r, err);
-    tsm_free(target);
+    struct request r = {.s3 = (struct s3 *)p, .transfer = {.method = "DELETE"}};
+    int rc = run_object(&r, name, err);
     return finish(&r, name, rc == TSM_ENOTFOUND ? TSM_OK : rc, err);
 }
 
@@ -616,7 +610,6 @@ static int split_place(struct s3 *s, const char *place, struct tsm_err *err)
         tsm_buf_printf(&url, "%s/%.*s", all, n, place);
     else
         tsm_buf_printf(&url, "%.*s%.*s.%s", (int)(host - all), all, n, place, host);
-    tsm_buf_cstr(&url);
     s->site = (struct tsm_s3_site){tsm_buf_detach(&url, NULL), tsm_strdup(s->account.region)};
     tsm_buf_reset(&text);
     tsm_buf_printf(&text, "%s%s", prefix, *prefix && prefix[strlen(prefix) - 1] != '/' ? "/" : "");

@@ -254,7 +254,7 @@ static int put(struct tsm_pool *p, const char *name, const struct tsm_map_file *
     unsigned copies = 0;
     struct tsm_backoff backoff = tsm_pool_backoff(&s->opt);
     struct tsm_err why = {0};
-    int rc = TSM_EBUSY;
+    int rc;
     learn(s);
     /* A list that is just being made may have too few, and fewer copies would not be safe. */
     while (s->replicas > s->own) {
@@ -270,11 +270,9 @@ static int put(struct tsm_pool *p, const char *name, const struct tsm_map_file *
     u->object.version = (uint64_t)tsm_now();
     u->object.digest = tsm_map_digest(m);
     backoff = tsm_pool_backoff(&s->opt);
-    while (rc == TSM_EBUSY) {
+    do
         rc = put_round(u, has, &copies, &why);
-        if (rc == TSM_EBUSY && !tsm_backoff_wait(&backoff, 0))
-            break;
-    }
+    while (rc == TSM_EBUSY && tsm_backoff_wait(&backoff, 0));
     tsm_free(u);
     if (rc == TSM_EBUSY && !tsm_pool_must_stop(&s->opt, err))
         return tsm_err_set(err, rc, "%s: only %u of %u copies could be stored: %s", name, copies,
@@ -394,11 +392,8 @@ static int head(struct tsm_pool *p, const char *name, uint64_t *size, struct tsm
             return TSM_OK;
         if (o.gone || silent < copies_of(s))
             return not_there(name, err);
-        if (!tsm_backoff_wait(&backoff, 0)) {
-            if (err)
-                *err = why;
-            return why.code;
-        }
+        if (!tsm_backoff_wait(&backoff, 0))
+            return tsm_err_set(err, why.code, "%s", why.msg);
     }
 }
 
@@ -427,11 +422,8 @@ static int remove_object(struct tsm_pool *p, const char *name, struct tsm_err *e
             return TSM_OK;
         if (tsm_pool_must_stop(&s->opt, err))
             return TSM_ESTOP;
-        if (!tsm_backoff_wait(&backoff, 0)) {
-            if (err)
-                *err = why;
-            return why.code;
-        }
+        if (!tsm_backoff_wait(&backoff, 0))
+            return tsm_err_set(err, why.code, "%s", why.msg);
     }
 }
 
@@ -619,7 +611,6 @@ static int set_url(struct stores *s, struct tsm_err *err)
         tsm_buf_printf(&url, "%ckey=", s->opt.replicas ? '&' : '?');
         rc = add_key_path(&url, s->opt.key_file, err);
     }
-    tsm_buf_cstr(&url);
     s->pool.url = tsm_buf_detach(&url, NULL);
     return rc;
 }

@@ -181,21 +181,19 @@ static uint64_t trim_cache(const struct tsm_remote *r)
     uint64_t total = 0;
     for (size_t i = 0; i < names.n; i++) {
         struct tsm_fs_stat st = {0};
-        struct tsm_buf path = {0};
-        tsm_buf_printf(&path, "%s/%s", r->opt.cache, names.names[i]);
-        fs->stat(fs->ctx, tsm_buf_cstr(&path), &st);
+        char *path = tsm_asprintf("%s/%s", r->opt.cache, names.names[i]);
+        fs->stat(fs->ctx, path, &st);
         st.used = st.used ? st.used : st.size; /* not every disk tells */
         files[i] = (struct cached){names.names[i], st.used, st.mtime};
         total += st.used;
-        tsm_buf_release(&path);
+        tsm_free(path);
     }
     tsm_sort(files, names.n, sizeof *files, by_time);
     for (size_t i = 0; i < names.n && total > r->opt.cache_size; i++) {
-        struct tsm_buf path = {0};
-        tsm_buf_printf(&path, "%s/%s", r->opt.cache, files[i].name);
-        tsm_fs_remove(fs, tsm_buf_cstr(&path), NULL);
+        char *path = tsm_asprintf("%s/%s", r->opt.cache, files[i].name);
+        tsm_fs_remove(fs, path, NULL);
         total -= files[i].bytes;
-        tsm_buf_release(&path);
+        tsm_free(path);
     }
     tsm_free(files);
     tsm_names_release(&names);
@@ -234,13 +232,11 @@ static int connect_pool(struct tsm_remote *r, struct tsm_str url, bool probe,
                                    .silent = probe ? NULL : &r->stores,
                                    .patience = probe ? PROBE_PATIENCE : TSM_REMOTE_PATIENCE};
     int rc = tsm_pool_open(&opt, &c->pool, err);
-    if (rc != TSM_OK) {
-        tsm_free(c->url);
-        tsm_free(c);
-        return rc;
-    }
-    *out = c;
-    return TSM_OK;
+    if (rc == TSM_OK)
+        *out = c;
+    else
+        disconnect(c);
+    return rc;
 }
 
 /* After a failure all idle connections to the pool are closed: their sockets may be dead, and they
@@ -509,10 +505,8 @@ int tsm_remote_read(struct tsm_remote *r, const struct tsm_remote_wish *w, uint8
         return w->is_sound(w->ctx, to)
                    ? TSM_OK
                    : tsm_err_set(err, TSM_ECORRUPT, "%.*s: wrong bytes", (int)o->name.n, o->name.p);
-    tsm_err_wrap(&local, TSM_EAWAY, "cannot be read from %.*s", (int)url.n, url.p);
-    if (err)
-        *err = local;
-    return TSM_EAWAY;
+    return tsm_err_set(err, TSM_EAWAY, "cannot be read from %.*s: %s", (int)url.n, url.p,
+                       local.msg);
 }
 
 int tsm_remote_ask(struct tsm_remote *r, struct tsm_str pool, const struct tsm_pool_question *q,

@@ -64,10 +64,8 @@ static void on_header(void *ctx, const char *line, size_t n)
 
 /* ---- a request ------------------------------------------------------------------------------- */
 
-static struct curl_slist *add_header(const struct tsm_store_client *c, struct curl_slist *headers,
-                                     const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-static struct curl_slist *add_header(const struct tsm_store_client *c, struct curl_slist *headers,
-                                     const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) static struct curl_slist *
+add_header(const struct tsm_store_client *c, struct curl_slist *headers, const char *fmt, ...)
 {
     char line[1024];
     va_list ap;

@@ -72,8 +72,7 @@ static int read_lists(struct tsm_store_repair *r, struct copies *c, struct tsm_e
 struct object {
     const char *name;
     const struct tsm_store_object *newest;
-    const struct copy *copies; /* of any version */
-    size_t n;
+    size_t n;                    /* copies of any version */
     bool there[TSM_STORES_MOST]; /* has the newest version */
     bool old[TSM_STORES_MOST];   /* has another one */
     unsigned order[TSM_STORES_MOST];
@@ -82,7 +81,7 @@ struct object {
 static struct object object_at(const struct tsm_store_repair *r, const struct copies *c, size_t at)
 {
     const char *urls[TSM_STORES_MOST];
-    struct object o = {c->items[at].name, &c->items[at].object, &c->items[at], 0, {0}, {0}, {0}};
+    struct object o = {.name = c->items[at].name, .newest = &c->items[at].object};
     for (; at < c->n && strcmp(c->items[at].name, o.name) == 0; at++, o.n++)
         if (is_same(&c->items[at].object, o.newest))
             o.there[c->items[at].store] = true;

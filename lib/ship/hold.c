@@ -69,15 +69,13 @@ int tsm_ship_renew(struct tsm_ship *s, struct tsm_err *err)
 int tsm_ship_hold(struct tsm_ship *s, struct tsm_err *err)
 {
     char name[256] = "";
-    struct tsm_buf host = {0}, user = {0};
+    struct tsm_buf host = {0};
     if (s->user)
         return tsm_ship_renew(s, err);
     (void)gethostname(name, sizeof name - 1);
     tsm_pool_add_part(&host, tsm_str_of(name));
     tsm_buf_byte(&host, '-');
-    tsm_buf_printf(&user, "%s%s%ld", USERS, tsm_buf_cstr(&host), (long)getpid());
-    tsm_buf_cstr(&user);
-    s->user = tsm_buf_detach(&user, NULL);
+    s->user = tsm_asprintf("%s%s%ld", USERS, tsm_buf_cstr(&host), (long)getpid());
     int rc = TSM_ELOCKED;
     for (int i = 0; i < HOLD_TRIES && rc == TSM_ELOCKED; i++) {
         if (i) { /* each run waits for another time */
