@@ -11,7 +11,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #define XXH_INLINE_ALL
@@ -61,35 +60,19 @@ struct tsm_backlog {
     unsigned slot; /* of `done` that is written next: not the newest sound one */
 };
 
-static void say(const struct tsm_backlog *b, const char *fmt, ...)
-    __attribute__((format(printf, 2, 3)));
-static void say(const struct tsm_backlog *b, const char *fmt, ...)
+/* Logs the text, and frees it. */
+static void say(const struct tsm_backlog *b, char *text)
 {
-    char text[1200];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
     b->opt.log(b->opt.log_ctx, text);
+    tsm_free(text);
 }
 
 /* The path of a segment; tsm_free(). */
 static char *path_of(const struct tsm_backlog *b, uint32_t number, const char *suffix)
 {
     char name[TSM_WAL_NAME_MAX];
-    struct tsm_buf path = {0};
     tsm_wal_name_format(name, number);
-    tsm_buf_printf(&path, "%s/%s%s", b->dir, name, suffix);
-    tsm_buf_cstr(&path);
-    return tsm_buf_detach(&path, NULL);
-}
-
-static char *path_of_done(const struct tsm_backlog *b)
-{
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/done", b->dir);
-    tsm_buf_cstr(&path);
-    return tsm_buf_detach(&path, NULL);
+    return tsm_asprintf("%s/%s%s", b->dir, name, suffix);
 }
 
 /* ---- opening --------------------------------------------------------------------------------- */
@@ -114,7 +97,7 @@ static ssize_t read_done(struct tsm_backlog *b, unsigned slot, bool *found)
 
 static int open_done(struct tsm_backlog *b, struct tsm_err *err)
 {
-    char *path = path_of_done(b);
+    char *path = tsm_asprintf("%s/done", b->dir);
     bool found = false, empty = true;
     int rc = tsm_fs_unshare(b->opt.fs, path, err);
     b->done_fd = rc == TSM_OK ? tsm_fs_open_data(b->opt.fs, path, O_RDWR | O_CREAT) : -1;
@@ -126,7 +109,7 @@ static int open_done(struct tsm_backlog *b, struct tsm_err *err)
         empty = empty && n == 0;
     }
     if (rc == TSM_OK && !found && !empty)
-        say(b, "%s is damaged: what waits is sent from its beginning", path);
+        say(b, tsm_asprintf("%s is damaged: what waits is sent from its beginning", path));
     tsm_free(path);
     return rc;
 }
@@ -462,10 +445,9 @@ static void note_damage(struct tsm_backlog *b, const struct segment *s, const ch
 {
     char name[TSM_WAL_NAME_MAX];
     tsm_wal_name_format(name, s->number);
-    say(b,
-        "the spool is damaged: %s/%s, from offset %" PRIu64 " on: %s; the rest is sent, and the "
-        "file stays as %s.damaged",
-        b->dir, name, b->at, cause, name);
+    say(b, tsm_asprintf("the spool is damaged: %s/%s, from offset %" PRIu64
+                        " on: %s; the rest is sent, and the file stays as %s.damaged",
+                        b->dir, name, b->at, cause, name));
     pthread_mutex_lock(&b->mutex);
     b->segments[0].damaged = true;
     b->state.damaged++;

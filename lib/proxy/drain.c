@@ -7,7 +7,8 @@
 #include "base/assert.h"
 #include "base/job.h"
 #include "base/time.h"
-#include "proxy/rejects.h"
+#include "base/utf8.h"
+#include "format/import_line.h"
 #include "base/banned.h"
 
 #define RETRY (100 * TSM_MSEC)
@@ -40,6 +41,31 @@ static void say(const struct tsm_drain *d, const char *message)
 
 /* ---- a batch --------------------------------------------------------------------------------- */
 
+/* Appends lines that the target refuses for good to rejects.lp. That file can be ingested again:
+ * comments say where its lines belong, and what was wrong.
+ * last: the cause of the batch's lines before, or empty; it becomes this one. */
+static int add_rejects(struct tsm_file *f, const struct tsm_backlog_batch *b, struct tsm_str lines,
+                       struct tsm_str cause, struct tsm_buf *last, struct tsm_err *err)
+{
+    struct tsm_buf text = {0};
+    if (!tsm_str_eq(cause, tsm_buf_view(last))) {
+        struct tsm_str name = tsm_parcel_split(b->database).name;
+        tsm_buf_reset(last);
+        tsm_buf_str(last, cause);
+        tsm_import_line_add(&text, TSM_IMPORT_DATABASE, " ", name);
+        tsm_import_line_add(&text, TSM_IMPORT_POLICY, b->rp.n ? " " : "", b->rp);
+        tsm_buf_puts(&text, "# ");
+        tsm_utf8_line(&text, cause);
+        tsm_buf_byte(&text, '\n');
+    }
+    tsm_buf_str(&text, lines);
+    if (lines.n && lines.p[lines.n - 1] != '\n')
+        tsm_buf_byte(&text, '\n');
+    int rc = tsm_file_write(f, text.data, text.len, err);
+    tsm_buf_release(&text);
+    return rc;
+}
+
 static void reject(void *drain, struct tsm_str lines, struct tsm_str cause)
 {
     struct tsm_drain *d = drain;
@@ -53,7 +79,7 @@ static void reject(void *drain, struct tsm_str lines, struct tsm_str cause)
     }
     d->lines++;
     if (!d->lost.code)
-        (void)tsm_rejects_add(&d->rejects, &d->batch, lines, cause, &d->cause, &d->lost);
+        (void)add_rejects(&d->rejects, &d->batch, lines, cause, &d->cause, &d->lost);
 }
 
 static void reject_all(struct tsm_drain *d, struct tsm_str cause)
@@ -96,8 +122,7 @@ static int give_up(struct tsm_drain *d, const struct tsm_backlog_batch *b, struc
                    tsm_target_name(d->opt.target), d->rejects.path, tsm_buf_cstr(&cause),
                    tsm_buf_cstr(&comment));
     say(d, tsm_buf_cstr(&text));
-    int rc = tsm_rejects_add(&d->rejects, b, tsm_buf_view(&comment), tsm_buf_view(&cause), &last,
-                             err);
+    int rc = add_rejects(&d->rejects, b, tsm_buf_view(&comment), tsm_buf_view(&cause), &last, err);
     tsm_buf_release(&comment);
     tsm_buf_release(&cause);
     tsm_buf_release(&last);
@@ -322,7 +347,10 @@ int tsm_drain_open(const struct tsm_drain_options *opt, struct tsm_drain **out, 
     d->opt = *opt;
     d->rejects.fd = -1;
     pthread_mutex_init(&d->working, NULL);
-    return tsm_rejects_open(opt->fs, opt->dir, &d->rejects, err);
+    char *path = tsm_asprintf("%s/rejects.lp", opt->dir);
+    int rc = tsm_file_create_output(opt->fs, path, true, &d->rejects, err);
+    tsm_free(path);
+    return rc;
 }
 
 int tsm_drain_start(struct tsm_drain *d, struct tsm_err *err)

@@ -1,6 +1,6 @@
 /*
  * proxy/drain.h: a thread that sends a backlog to its target, batch by batch. What the target
- * refuses for good goes to rejects.lp (rejects.h). So does a statement that got no answer and must
+ * refuses for good goes to the file rejects.lp. So does a statement that got no answer and must
  * not be repeated (parcel.h), or that has outlasted the wait for its answer several times.
  */
 #ifndef TSM_PROXY_DRAIN_H

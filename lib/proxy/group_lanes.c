@@ -11,9 +11,10 @@
 
 #define PREFIX "group-"
 
-static void folder_of(const struct tsm_group_lanes *l, uint64_t number, struct tsm_buf *out)
+/* The caller frees the path. */
+static char *folder_of(const struct tsm_group_lanes *l, uint64_t number)
 {
-    tsm_buf_printf(out, "%s/" PREFIX "%" PRIu64, l->opt->dir, number);
+    return tsm_asprintf("%s/" PREFIX "%" PRIu64, l->opt->dir, number);
 }
 
 static struct tsm_group_lane *find_lane(struct tsm_group_lanes *l, uint64_t number)
@@ -32,11 +33,9 @@ static int open_lane(struct tsm_group_lanes *l, const struct tsm_group_map *map,
     if (n == TSM_PROXY_GROUPS_MOST)
         return tsm_err_set(err, TSM_EBUSY, "there are more than %zu groups", n);
     struct tsm_group_lane *new = tsm_calloc(1, sizeof *new);
-    struct tsm_buf dir = {0};
-    if (l->opt->dir)
-        folder_of(l, entry->number, &dir);
+    char *dir = l->opt->dir ? folder_of(l, entry->number) : NULL;
     struct tsm_queue_options o = l->queue;
-    o.dir = dir.len ? tsm_buf_cstr(&dir) : NULL;
+    o.dir = dir;
     o.group = entry->number;
     new->number = entry->number;
     int rc = tsm_lane_aim(&new->lane, l->opt, l->stop, urls, err);
@@ -46,7 +45,7 @@ static int open_lane(struct tsm_group_lanes *l, const struct tsm_group_map *map,
     }
     if (rc == TSM_OK)
         rc = tsm_queue_start(new->lane.queue, err);
-    tsm_buf_release(&dir);
+    tsm_free(dir);
     if (rc != TSM_OK) {
         tsm_lane_close(&new->lane);
         tsm_free(new);
@@ -179,12 +178,10 @@ int tsm_group_lanes_each_spool(struct tsm_group_lanes *l,
 static int sift_folder(const struct tsm_group_lanes *l, uint64_t number,
                        const struct tsm_sieve *sieve, struct tsm_err *err)
 {
-    struct tsm_buf dir = {0};
+    char *dir = folder_of(l, number);
     struct tsm_backlog *b;
     struct tsm_backlog_batch batch = {0};
-    folder_of(l, number, &dir);
-    const struct tsm_backlog_options opt = {l->opt->fs, tsm_buf_cstr(&dir), l->opt->log,
-                                            l->opt->log_ctx};
+    const struct tsm_backlog_options opt = {l->opt->fs, dir, l->opt->log, l->opt->log_ctx};
     int rc = tsm_backlog_open(&opt, &b, err);
     if (rc == TSM_OK)
         rc = tsm_backlog_sift(b, sieve, err);
@@ -192,7 +189,7 @@ static int sift_folder(const struct tsm_group_lanes *l, uint64_t number,
         (void)tsm_backlog_next(b, 0, &batch, NULL);
     tsm_backlog_batch_release(&batch);
     tsm_backlog_close(b);
-    tsm_buf_release(&dir);
+    tsm_free(dir);
     return rc;
 }
 

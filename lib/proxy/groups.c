@@ -34,21 +34,6 @@ struct tsm_proxy_groups {
 
 /* ---- lanes ----------------------------------------------------------------------------------- */
 
-static int get_map(struct tsm_proxy_groups *g, const struct tsm_meta **m, struct tsm_err *err)
-{
-    return tsm_group_lanes_map(&g->lanes, m, err);
-}
-
-static bool groups_exist(struct tsm_proxy_groups *g)
-{
-    const struct tsm_meta *m;
-    if (tsm_catalog_get(g->lanes.catalog, &m, NULL) != TSM_OK)
-        return false;
-    bool exist = m->map.ngroups > 0;
-    tsm_meta_unref(m);
-    return exist;
-}
-
 size_t tsm_proxy_groups_lanes(struct tsm_proxy_groups *g, const struct tsm_lane **lanes)
 {
     const struct tsm_meta *m;
@@ -126,10 +111,8 @@ static int admit(struct waiting *w, enum tsm_queue_way way, struct tsm_err *err)
         if (known == before)
             continue;
         rc = tsm_queue_admit(g->lanes.all[i]->lane.queue, way, w->text.len, w->waited, err);
-        if (rc != TSM_OK) {
-            struct tsm_err cause = *err;
-            tsm_err_set(err, rc, "group %" PRIu64 ": %.900s", g->lanes.all[i]->number, cause.msg);
-        }
+        if (rc != TSM_OK)
+            tsm_err_wrap(err, rc, "group %" PRIu64, g->lanes.all[i]->number);
     }
     if (rc == TSM_OK && (!known || known < w->points.n))
         rc = tsm_err_set(err, TSM_EBUSY, "the group of these points is not known");
@@ -270,7 +253,7 @@ static void try(struct tsm_placing *placing, int code, const char *message)
         finish(w, TSM_ECLOSING, "shutting down");
         return;
     }
-    code = get_map(w->g, &m, &err);
+    code = tsm_group_lanes_map(&w->g->lanes, &m, &err);
     if (code != TSM_OK) {
         finish(w, code, err.msg);
         return;
@@ -295,7 +278,10 @@ static struct waiting *new_waiting(struct tsm_proxy_groups *g, const struct tsm_
 {
     struct waiting *w = tsm_calloc(1, sizeof *w);
     struct tsm_str db = to->database, rp = to->rp;
-    w->terms = tsm_writing_terms(to, any);
+    /* What of a write's parameters goes along to a group. The spool keeps no id. */
+    w->terms = (struct tsm_parcel_terms){.id = any ? (struct tsm_write_id){0} : to->id,
+                                         .ignore_limits = to->ignore_limits,
+                                         .all = to->all};
     w->placing.again = try;
     w->g = g;
     tsm_buf_str(&w->names, db);
@@ -342,9 +328,9 @@ struct storing {
     pthread_cond_t changed;
     bool done;
     int code;
-    struct tsm_err err;
+    struct tsm_err *err;
     uint64_t rejected;
-    struct tsm_buf cause; /* of the first rejection */
+    struct tsm_buf *cause; /* of the first rejection */
 };
 
 static void stored(void *ctx, const struct tsm_write_result *r)
@@ -353,10 +339,10 @@ static void stored(void *ctx, const struct tsm_write_result *r)
     pthread_mutex_lock(&s->mutex);
     s->code = r->code;
     if (r->code != TSM_OK)
-        tsm_err_set(&s->err, r->code, "%s", r->message);
+        tsm_err_set(s->err, r->code, "%s", r->message);
     s->rejected = r->code == TSM_OK ? r->rejected : 0;
     if (s->rejected)
-        tsm_buf_puts(&s->cause, r->first_cause);
+        tsm_buf_puts(s->cause, r->first_cause);
     s->done = true;
     pthread_cond_signal(&s->changed);
     pthread_mutex_unlock(&s->mutex);
@@ -367,7 +353,7 @@ static int store_lines(struct tsm_proxy_groups *g, const struct tsm_write_to *to
                        struct tsm_buf *lines, uint64_t *rejected, struct tsm_buf *cause,
                        struct tsm_err *err)
 {
-    struct storing s = {0};
+    struct storing s = {.err = err, .cause = cause};
     struct waiting *w = new_waiting(g, to, false, stored, &s);
     pthread_mutex_init(&s.mutex, NULL);
     pthread_cond_init(&s.changed, NULL);
@@ -382,10 +368,6 @@ static int store_lines(struct tsm_proxy_groups *g, const struct tsm_write_to *to
     pthread_cond_destroy(&s.changed);
     pthread_mutex_destroy(&s.mutex);
     *rejected = s.rejected;
-    tsm_buf_str(cause, tsm_buf_view(&s.cause));
-    tsm_buf_release(&s.cause);
-    if (s.code != TSM_OK && err)
-        *err = s.err;
     return s.code;
 }
 
@@ -441,7 +423,7 @@ static int route_anew(struct tsm_proxy_groups *g, struct tsm_str database,
     for (;; tsm_sleep(MOMENT_MS * TSM_MSEC, NULL)) {
         int rc = tsm_catalog_refresh(g->lanes.catalog, err);
         if (rc == TSM_OK || knows_other_map(g, to.map))
-            rc = get_map(g, m, err);
+            rc = tsm_group_lanes_map(&g->lanes, m, err);
         if (rc != TSM_OK)
             return rc;
         const struct tsm_database *db = tsm_meta_database(*m, to.name);
@@ -535,8 +517,12 @@ struct tsm_query_scope *tsm_proxy_groups_query(struct tsm_proxy_groups *g, struc
 {
     const struct tsm_meta *m;
     struct tsm_scope_group groups[TSM_PROXY_GROUPS_MOST];
-    if (!groups_exist(g) || tsm_catalog_get(g->lanes.catalog, &m, NULL) != TSM_OK)
+    if (tsm_catalog_get(g->lanes.catalog, &m, NULL) != TSM_OK)
         return NULL;
+    if (!m->map.ngroups) {
+        tsm_meta_unref(m);
+        return NULL;
+    }
     /* Another proxy may have made the database a moment ago. */
     if (database.n && !tsm_meta_database(m, database) &&
         tsm_catalog_refresh(g->lanes.catalog, NULL) == TSM_OK) {
@@ -605,12 +591,12 @@ int tsm_proxy_groups_await_spools(struct tsm_proxy_groups *g, const struct tsm_s
 static int get_map_for(struct tsm_proxy_groups *g, const struct tsm_statement *st,
                        struct tsm_str database, const struct tsm_meta **m, struct tsm_err *err)
 {
-    int rc = get_map(g, m, err);
+    int rc = tsm_group_lanes_map(&g->lanes, m, err);
     if (rc != TSM_OK || tsm_scope_knows(*m, st, database))
         return rc;
     tsm_meta_unref(*m);
     rc = refresh(g, err);
-    return rc == TSM_OK ? get_map(g, m, err) : rc;
+    return rc == TSM_OK ? tsm_group_lanes_map(&g->lanes, m, err) : rc;
 }
 
 static int delete_points(struct tsm_proxy_groups *g, const struct tsm_statement *st,
@@ -628,7 +614,7 @@ static int delete_points(struct tsm_proxy_groups *g, const struct tsm_statement 
         tsm_sleep(MOMENT_MS * TSM_MSEC, NULL);
         rc = tsm_catalog_refresh(g->lanes.catalog, err);
         if (rc == TSM_OK)
-            rc = get_map(g, &m, err);
+            rc = tsm_group_lanes_map(&g->lanes, &m, err);
     }
     return rc;
 }
@@ -674,10 +660,8 @@ int tsm_proxy_groups_open(const struct tsm_proxy_options *opt, const atomic_bool
     g->lanes.stop = stop;
     g->lanes.first = first;
     g->lanes.catalog = catalog;
-    g->lanes.queue = (struct tsm_queue_options){.moved = tsm_proxy_groups_moved,
-                                                .steer = tsm_proxy_groups_steer,
-
-                                                .ctx = g};
+    g->lanes.queue = (struct tsm_queue_options){
+        .moved = tsm_proxy_groups_moved, .steer = tsm_proxy_groups_steer, .ctx = g};
     pthread_mutex_init(&g->lanes.mutex, NULL);
     int rc = tsm_placer_open(first->target, catalog, &g->placer, err);
     if (rc != TSM_OK || !opt->dir)

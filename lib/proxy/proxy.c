@@ -175,15 +175,12 @@ static void service_metrics(void *proxy, struct tsm_buf *out)
 static int open_lane(struct tsm_proxy *p, struct tsm_err *err)
 {
     struct tsm_lane *l = p->servers.lanes = tsm_calloc(p->servers.n = 1, sizeof *l);
-    struct tsm_buf dir = {0};
-    if (p->opt.dir)
-        tsm_buf_printf(&dir, "%s/group", p->opt.dir);
-    struct tsm_queue_options o = {
-        .dir = dir.len ? tsm_buf_cstr(&dir) : NULL, .moved = moved, .steer = steer, .ctx = p};
+    char *dir = p->opt.dir ? tsm_asprintf("%s/group", p->opt.dir) : NULL;
+    struct tsm_queue_options o = {.dir = dir, .moved = moved, .steer = steer, .ctx = p};
     int rc = tsm_lane_aim(l, &p->opt, &p->stop, tsm_str_of(p->opt.cluster), err);
     if (rc == TSM_OK)
         rc = tsm_lane_open(l, &p->opt, &o, err);
-    tsm_buf_release(&dir);
+    tsm_free(dir);
     return rc;
 }
 

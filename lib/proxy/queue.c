@@ -181,12 +181,6 @@ struct load {
     struct tsm_buf cause;
 };
 
-static void release_load(struct load *l)
-{
-    tsm_parcel_unref(l->stay);
-    tsm_buf_release(&l->cause);
-}
-
 /* Other groups get their part. *end: when nothing is left, or that failed. */
 static bool divide(struct tsm_queue *q, struct load *l, struct tsm_delivery *d,
                    enum tsm_delivery_end *end)
@@ -419,7 +413,8 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *
     }
     struct load load = {.parcel = p, .content = content, .id = batch->first->id, .batch = batch};
     enum tsm_delivery_end end = deliver(q, &load, d);
-    release_load(&load);
+    tsm_parcel_unref(load.stay);
+    tsm_buf_release(&load.cause);
     if (end == TSM_DELIVERY_FAILED && d->code != TSM_EBUSY && is_for_mirror(q, p->kind) &&
         !tsm_may_repeat(content)) {
         tsm_drain_give_up(q->drain, p, tsm_buf_view(&d->answer.text));
@@ -643,17 +638,11 @@ static void wake_sender(void *queue)
     pthread_mutex_unlock(&q->mutex);
 }
 
-static bool is_away(struct tsm_queue *q)
-{
-    pthread_mutex_lock(&q->mutex);
-    bool away = q->state.away;
-    pthread_mutex_unlock(&q->mutex);
-    return away;
-}
-
 int tsm_queue_sift(struct tsm_queue *q, const struct tsm_sieve *sieve, struct tsm_err *err)
 {
-    return tsm_drain_sift(q->drain, sieve, !is_away(q), err);
+    struct tsm_queue_state state;
+    tsm_queue_state(q, &state);
+    return tsm_drain_sift(q->drain, sieve, !state.away, err);
 }
 
 int tsm_queue_shed(struct tsm_queue *q, uint64_t last, tsm_shed_fn *fn, void *ctx,

@@ -18,9 +18,9 @@ struct tsm_sorter {
     struct tsm_group_lanes *lanes;
     struct tsm_placer *placer;
     struct tsm_job thread;
-    struct tsm_buf path; /* of the file `sorting` */
-    bool recorded;       /* it may exist */
-    bool durable;        /* it has the map of `sorting` */
+    char *path;    /* of the file `sorting` */
+    bool recorded; /* it may exist */
+    bool durable;  /* it has the map of `sorting` */
 
     pthread_mutex_t mutex; /* for all below */
     pthread_cond_t left;
@@ -216,8 +216,7 @@ static int record(void *sorter, struct tsm_err *err)
         return TSM_OK;
     tsm_meta_encode_sealed(s->sorting, &bytes);
     s->recorded = true;
-    int rc = tsm_fs_write_secret(s->lanes->opt->fs, tsm_buf_cstr(&s->path), tsm_buf_view(&bytes),
-                                 err);
+    int rc = tsm_fs_write_secret(s->lanes->opt->fs, s->path, tsm_buf_view(&bytes), err);
     s->durable = rc == TSM_OK;
     tsm_buf_release(&bytes);
     return rc;
@@ -229,9 +228,9 @@ static int remove_record(struct tsm_sorter *s, struct tsm_err *err)
     if (!s->recorded)
         return TSM_OK;
     s->durable = false;
-    int rc = tsm_fs_remove(fs, tsm_buf_cstr(&s->path), err);
+    int rc = tsm_fs_remove(fs, s->path, err);
     if (rc == TSM_OK)
-        rc = tsm_fs_sync_parent(fs, tsm_buf_cstr(&s->path), err);
+        rc = tsm_fs_sync_parent(fs, s->path, err);
     s->recorded = rc != TSM_OK;
     return rc;
 }
@@ -317,7 +316,7 @@ struct tsm_sorter *tsm_sorter_new(struct tsm_group_lanes *lanes, struct tsm_plac
     s->lanes = lanes;
     s->placer = placer;
     s->last = &s->waiting;
-    tsm_buf_printf(&s->path, "%s/sorting", lanes->opt->dir);
+    s->path = tsm_asprintf("%s/sorting", lanes->opt->dir);
     pthread_mutex_init(&s->mutex, NULL);
     pthread_cond_init(&s->left, NULL);
     return s;
@@ -328,14 +327,13 @@ static int load_record(struct tsm_sorter *s, struct tsm_err *err)
     const struct tsm_proxy_options *opt = s->lanes->opt;
     struct tsm_buf bytes = {0};
     struct tsm_meta m;
-    int rc = tsm_fs_read_file(opt->fs, tsm_buf_cstr(&s->path), SIZE_MAX, &bytes, err);
+    int rc = tsm_fs_read_file(opt->fs, s->path, SIZE_MAX, &bytes, err);
     s->recorded = rc == TSM_OK;
     s->durable = rc == TSM_OK && tsm_meta_decode(bytes.data, bytes.len, &m, err) == TSM_OK;
     if (s->durable) {
         s->sorting = tsm_meta_share(&m);
     } else if (rc == TSM_OK) {
-        tsm_err_wrap(err, TSM_ECORRUPT, "%s is damaged, so the newest map counts",
-                     tsm_buf_cstr(&s->path));
+        tsm_err_wrap(err, TSM_ECORRUPT, "%s is damaged, so the newest map counts", s->path);
         opt->log(opt->log_ctx, err->msg);
     }
     tsm_buf_release(&bytes);
@@ -370,7 +368,7 @@ void tsm_sorter_free(struct tsm_sorter *s)
         return;
     tsm_meta_unref(s->sorted);
     tsm_meta_unref(s->sorting);
-    tsm_buf_release(&s->path);
+    tsm_free(s->path);
     pthread_cond_destroy(&s->left);
     pthread_mutex_destroy(&s->mutex);
     tsm_free(s);

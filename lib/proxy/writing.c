@@ -297,13 +297,6 @@ void tsm_writing_add(struct tsm_writing *w, struct tsm_queue *q, struct tsm_parc
     w->all[w->n++] = (struct part){w, q, tsm_parcel_ref(p), w->round, false};
 }
 
-struct tsm_parcel_terms tsm_writing_terms(const struct tsm_write_to *to, bool any)
-{
-    return (struct tsm_parcel_terms){.id = any ? (struct tsm_write_id){0} : to->id,
-                                     .ignore_limits = to->ignore_limits,
-                                     .all = to->all};
-}
-
 void tsm_writing_set_terms(struct tsm_writing *w, const struct tsm_parcel_terms *terms,
                            const struct tsm_group_map *map)
 {

@@ -11,8 +11,6 @@ struct tsm_writing;
 
 /* parts: each parcel has other points, instead of all. any: to be in a spool is enough. */
 struct tsm_writing *tsm_writing_new(bool parts, bool any, tsm_written_fn *done, void *ctx);
-/* What of a write's parameters goes along to a group. The spool keeps no id. */
-struct tsm_parcel_terms tsm_writing_terms(const struct tsm_write_to *to, bool any);
 /* Before the points are cut: the terms go along with them. map: by which they are divided. */
 void tsm_writing_set_terms(struct tsm_writing *w, const struct tsm_parcel_terms *terms,
                            const struct tsm_group_map *map);

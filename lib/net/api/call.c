@@ -428,6 +428,20 @@ void tsm_call_enter_query(struct tsm_request *r)
     tsm_account_enter(&r->account);
 }
 
+struct tsm_query_options tsm_call_query_options(const struct tsm_request *r)
+{
+    struct tsm_api_call *call = tsm_call(r);
+    return (struct tsm_query_options){.fs = &tsm_fs_posix,
+                                      .backend = call->api->service->backend,
+                                      .now = tsm_now(),
+                                      .jobs = call->opt->query_threads ? call->opt->query_threads
+                                                                       : 1,
+                                      .memory = (size_t)call->opt->query_memory,
+                                      .control = &call->control,
+                                      .authenticate = tsm_call_asks_rights(r),
+                                      .user = r->user};
+}
+
 void tsm_call_add_limits(struct tsm_request *r)
 {
     const struct tsm_api_options *opt = tsm_call(r)->opt;

@@ -159,6 +159,8 @@ void tsm_call_take_settings(struct tsm_request *r);
 /* This thread works on the query of the request from here on. The limits of queries hold, also
  * while its text is parsed: query_memory for all memory of the request, query_timeout … */
 void tsm_call_enter_query(struct tsm_request *r);
+/* Returns the options that all queries of the request share: the user, limits and backend. */
+struct tsm_query_options tsm_call_query_options(const struct tsm_request *r);
 /* The header X-Tsm-Limits: those limits that only the process can keep which runs the whole
  * query. */
 void tsm_call_add_limits(struct tsm_request *r);

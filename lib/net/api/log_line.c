@@ -151,8 +151,7 @@ void tsm_api_log_request(struct tsm_request *r)
     tsm_buf_str(&b, r->method);
     tsm_buf_byte(&b, ' ');
     put_uri(&b, r);
-    tsm_buf_byte(&b, ' ');
-    tsm_buf_puts(&b, r->version);
+    tsm_buf_printf(&b, " %s", r->version);
     if (tsm_str_eq(r->method, TSM_STR("POST"))) {
         tsm_buf_byte(&b, ' ');
         put_form(&b, r);

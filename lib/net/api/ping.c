@@ -80,9 +80,8 @@ void tsm_api_health(struct tsm_request *r)
     tsm_json_string(&r->text, tsm_str_of(!err.msg[0] ? "ready for queries and writes"
                                          : stranger  ? vague
                                                      : err.msg));
-    tsm_buf_puts(&r->text, ",\"name\":\"influxdb\",\"status\":");
-    tsm_buf_puts(&r->text, passes ? "\"pass\"" : "\"fail\"");
-    tsm_buf_puts(&r->text, ",\"version\":");
+    tsm_buf_printf(&r->text, ",\"name\":\"influxdb\",\"status\":\"%s\",\"version\":",
+                   passes ? "pass" : "fail");
     tsm_json_string(&r->text, tsm_str_of(tsm_dialect_release(tsm_call(r)->opt->dialect)));
     tsm_buf_byte(&r->text, '}');
 }

@@ -486,10 +486,7 @@ static int put_query(struct tsm_buf *out, struct tsm_str query)
         }
     }
     tsm_buf_puts(out, "SELECT \"value\" FROM ");
-    if (source.len)
-        tsm_buf_str(out, tsm_buf_view(&source));
-    else
-        tsm_buf_puts(out, "/.*/");
+    tsm_buf_str(out, source.len ? tsm_buf_view(&source) : TSM_STR("/.*/"));
     tsm_buf_printf(out, " WHERE time >= %" PRId64 " AND time <= %" PRId64, clamp_time(start),
                    clamp_time(end));
     tsm_buf_str(out, tsm_buf_view(&conditions));

@@ -170,28 +170,19 @@ static bool may_read(struct tsm_request *r, const struct tsm_ast *ast, struct ts
     return false;
 }
 
-static int run_query(struct tsm_request *r, struct tsm_str text, const struct tsm_ast *ast,
-                     struct tsm_str database, const struct tsm_query_scope *scope,
-                     struct tsm_sink *sink, struct tsm_err *err)
+/* Runs the query; its packed answer goes to r->text. */
+static int answer_query(struct tsm_request *r, struct tsm_str text, const struct tsm_ast *ast,
+                        struct tsm_str database, const struct tsm_query_scope *scope,
+                        struct tsm_err *err)
 {
     struct tsm_api_call *call = tsm_call(r);
     struct tsm_service *service = call->api->service;
-    const struct tsm_api_options *opt = call->opt;
-    struct tsm_query_options qo = {
-        .fs = &tsm_fs_posix,
-        .backend = service->backend,
-        .database = database,
-        .rp = tsm_parameter(&r->url, TSM_STR("rp")),
-        .now = tsm_now(),
-        .jobs = opt->query_threads ? opt->query_threads : 1,
-        .memory = (size_t)opt->query_memory,
-        .control = &call->control,
-        .tasks = service->tasks,
-        .authenticate = tsm_call_asks_rights(r),
-        .user = r->user,
-        .read_only = true,
-        .damage.incomplete = tsm_damage_refuse, /* the protocol has no warnings */
-    };
+    struct tsm_query_options qo = tsm_call_query_options(r);
+    qo.database = database;
+    qo.rp = tsm_parameter(&r->url, TSM_STR("rp"));
+    qo.tasks = service->tasks;
+    qo.read_only = true;
+    qo.damage.incomplete = tsm_damage_refuse; /* the protocol has no warnings */
     if (scope)
         qo.source = scope->source;
     int rc = service->tasks ? tsm_tasks_add(service->tasks, r->user, text, database, &call->control,
@@ -199,19 +190,10 @@ static int run_query(struct tsm_request *r, struct tsm_str text, const struct ts
                             : TSM_OK;
     if (rc != TSM_OK)
         return rc;
-    rc = tsm_query_run_parsed(&qo, ast, sink, NULL, err);
+    struct tsm_prometheus_answer *a = tsm_prometheus_answer_new();
+    rc = tsm_query_run_parsed(&qo, ast, tsm_prometheus_answer_sink(a), NULL, err);
     if (service->tasks)
         tsm_tasks_remove(service->tasks, qo.task);
-    return rc;
-}
-
-/* Runs the query; its packed answer goes to r->text. */
-static int answer_query(struct tsm_request *r, struct tsm_str text, const struct tsm_ast *ast,
-                        struct tsm_str database, const struct tsm_query_scope *scope,
-                        struct tsm_err *err)
-{
-    struct tsm_prometheus_answer *a = tsm_prometheus_answer_new();
-    int rc = run_query(r, text, ast, database, scope, tsm_prometheus_answer_sink(a), err);
     if (rc == TSM_OK)
         rc = tsm_prometheus_answer_pack(a, &r->text, err);
     tsm_prometheus_answer_free(a);

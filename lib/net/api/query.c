@@ -70,15 +70,10 @@ static bool is_answer(const struct tsm_query_request *q)
 
 /* ---- what the writer asks -------------------------------------------------------------------- */
 
-static const struct tsm_statement *statement_of(const struct tsm_query_request *q, unsigned id)
-{
-    return id < q->ast.nstatements ? &q->ast.statements[id] : NULL;
-}
-
 static enum tsm_chunking chunking(void *ctx, unsigned id)
 {
-    const struct tsm_statement *st = statement_of(ctx, id);
-    switch (st ? st->kind : TSM_STATEMENT_SELECT) {
+    const struct tsm_query_request *q = ctx;
+    switch (id < q->ast.nstatements ? q->ast.statements[id].kind : TSM_STATEMENT_SELECT) {
     case TSM_STATEMENT_SELECT:
     case TSM_STATEMENT_SHOW_SERIES: /* influxd makes a SELECT of these */
     case TSM_STATEMENT_SHOW_FIELD_KEYS:
@@ -236,6 +231,14 @@ static bool changes(const struct tsm_statement *st)
            (selects && st->u.select->target);
 }
 
+static bool any_changes(const struct tsm_query_request *q)
+{
+    for (size_t i = 0; i < q->ast.nstatements; i++)
+        if (changes(&q->ast.statements[i]))
+            return true;
+    return false;
+}
+
 /* The name may not be free yet (meta/drops.h). */
 static bool creates_in_cluster(const struct tsm_query_request *q)
 {
@@ -251,9 +254,7 @@ static bool creates_in_cluster(const struct tsm_query_request *q)
 static bool gives_way(void *ctx, int code)
 {
     struct tsm_query_request *q = ctx;
-    q->gave_way = !q->async && tsm_call_gives_way(q->r, code);
-    for (size_t i = 0; i < q->ast.nstatements; i++)
-        q->gave_way &= !changes(&q->ast.statements[i]);
+    q->gave_way = !q->async && tsm_call_gives_way(q->r, code) && !any_changes(q);
     q->gave_way |= code == TSM_EBUSY && !q->async && !q->r->stream && creates_in_cluster(q);
     return q->gave_way;
 }
@@ -292,32 +293,24 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
     struct tsm_api_call *call = tsm_call(r);
     struct tsm_service *service = call->api->service;
     const struct tsm_api_options *opt = call->opt;
-    struct tsm_query_options qo = {
-        .fs = &tsm_fs_posix,
-        .backend = tsm_call_backend(r, scope),
-        .database = q->database,
-        .rp = tsm_request_value(r, TSM_STR("rp")),
-        .now = tsm_now(),
-        .jobs = opt->query_threads ? opt->query_threads : 1,
-        .memory = (size_t)opt->query_memory,
-        .control = &call->control,
-        .tasks = service->tasks,
-        .task = q->task,
-        .authenticate = tsm_call_asks_rights(r),
-        .user = r->user,
-        .read_only = tsm_str_eq(r->method, TSM_STR("GET")),
-        .bindings = &q->bindings,
-        .dialect = opt->dialect,
-        .tsi1 = q->index_version.n ? tsm_str_eq(q->index_version, TSM_STR("tsi1")) : opt->tsi1,
-        .gives_way = gives_way,
-        .gives_way_ctx = q,
-        .ran = audit,
-        .ran_ctx = q,
-        .stats = tsm_api_stats,
-        .stats_ctx = call->api,
-        .used_fields = tsm_str_eq(tsm_request_value(r, TSM_STR("used_fields")), TSM_STR("true")),
-        .list_items = tsm_str_eq(tsm_request_value(r, TSM_STR("items")), TSM_STR("true")),
-    };
+    struct tsm_query_options qo = tsm_call_query_options(r);
+    qo.backend = tsm_call_backend(r, scope);
+    qo.database = q->database;
+    qo.rp = tsm_request_value(r, TSM_STR("rp"));
+    qo.tasks = service->tasks;
+    qo.task = q->task;
+    qo.read_only = tsm_str_eq(r->method, TSM_STR("GET"));
+    qo.bindings = &q->bindings;
+    qo.dialect = opt->dialect;
+    qo.tsi1 = q->index_version.n ? tsm_str_eq(q->index_version, TSM_STR("tsi1")) : opt->tsi1;
+    qo.gives_way = gives_way;
+    qo.gives_way_ctx = q;
+    qo.ran = audit;
+    qo.ran_ctx = q;
+    qo.stats = tsm_api_stats;
+    qo.stats_ctx = call->api;
+    qo.used_fields = tsm_str_eq(tsm_request_value(r, TSM_STR("used_fields")), TSM_STR("true"));
+    qo.list_items = tsm_str_eq(tsm_request_value(r, TSM_STR("items")), TSM_STR("true"));
     struct tsm_str owner = tsm_request_value(r, TSM_STR("owner"));
     if (owner.n && (!qo.authenticate || tsm_access_is_admin(call->meta, r->user))) {
         qo.authenticate = false; /* a proxy has checked the owner's rights when it took the query */
@@ -533,10 +526,7 @@ static void look_at_catalog(const struct tsm_query_request *q)
  * to cancel. Those of older releases are known by what they ask for. */
 static bool outlasts_client(const struct tsm_query_request *q)
 {
-    bool changing = false;
-    for (size_t i = 0; i < q->ast.nstatements; i++)
-        changing |= changes(&q->ast.statements[i]);
-    return changing && !tsm_request_ends_with_client(q->r) && !tsm_call(q->r)->rows_stream &&
+    return any_changes(q) && !tsm_request_ends_with_client(q->r) && !tsm_call(q->r)->rows_stream &&
            !tsm_call_was_routed(q->r);
 }
 

@@ -35,17 +35,8 @@ static int answer(struct tsm_request *r, struct tsm_sink *sink, struct tsm_err *
 {
     struct tsm_api_call *call = tsm_call(r);
     const struct tsm_service *service = call->api->service;
-    struct tsm_query_options qo = {
-        .fs = &tsm_fs_posix,
-        .backend = service->backend,
-        .source = tsm_source_evicted(),
-        .now = tsm_now(),
-        .jobs = call->opt->query_threads ? call->opt->query_threads : 1,
-        .memory = (size_t)call->opt->query_memory,
-        .control = &call->control,
-        .authenticate = tsm_call_asks_rights(r),
-        .user = r->user,
-    };
+    struct tsm_query_options qo = tsm_call_query_options(r);
+    qo.source = tsm_source_evicted();
     int code = TSM_OK;
     struct tsm_call_skipped skipped;
     tsm_call_name_group(r, &qo);

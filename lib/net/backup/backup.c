@@ -58,11 +58,11 @@ struct tsm_backup {
     struct tsm_meta restored; /* of the last restore, whose shards come one by one */
 };
 
-static int send_all(int fd, const void *p, size_t n, struct tsm_err *err)
+static int send_all(void *fd, const void *p, size_t n, struct tsm_err *err)
 {
     const char *next = p;
     while (n > 0) {
-        ssize_t sent = send(fd, next, n, MSG_NOSIGNAL);
+        ssize_t sent = send(*(int *)fd, next, n, MSG_NOSIGNAL);
         if (sent < 0 && errno == EINTR)
             continue;
         if (sent <= 0)
@@ -163,7 +163,7 @@ static int send_meta(struct tsm_backup *b, int fd, struct tsm_err *err)
     tsm_pack_be64(&out, TSM_BACKUP_MAGIC);
     put_sized(&out, text.data, text.len);
     put_sized(&out, "null\n", 5);
-    rc = send_all(fd, out.data, out.len, err);
+    rc = send_all(&fd, out.data, out.len, err);
     tsm_buf_release(&text);
     tsm_buf_release(&out);
     return rc;
@@ -220,17 +220,12 @@ static int send_shards(struct tsm_backup *b, const struct request *r, int fd, st
     json_t *answer = json_pack("{s:o}", "Paths", paths);
     char *text = json_dumps(answer, JSON_COMPACT);
     rc = !found ? tsm_err_set(err, TSM_ENOTFOUND, "there is no %s.%s", database.p, policy.p)
-                : send_all(fd, text, strlen(text), err);
+                : send_all(&fd, text, strlen(text), err);
     if (rc == TSM_OK)
-        rc = send_all(fd, "\n", 1, err);
+        rc = send_all(&fd, "\n", 1, err);
     free(text);
     json_decref(answer);
     return rc;
-}
-
-static int put(void *ctx, const void *p, size_t n, struct tsm_err *err)
-{
-    return send_all(*(int *)ctx, p, n, err);
 }
 
 static int send_shard(struct tsm_backup *b, const struct request *r, int fd, struct tsm_err *err)
@@ -250,7 +245,7 @@ static int send_shard(struct tsm_backup *b, const struct request *r, int fd, str
     if (rc == TSM_OK && !db.n)
         rc = tsm_err_set(err, TSM_ENOTFOUND, "there is no shard %llu", (unsigned long long)id);
     if (rc == TSM_OK)
-        rc = tsm_shard_archive_write(b->opt.fs, b->opt.dir, db, rp, id, &wish, put, &fd, err);
+        rc = tsm_shard_archive_write(b->opt.fs, b->opt.dir, db, rp, id, &wish, send_all, &fd, err);
     if (rc == TSM_ECORRUPT && b->opt.suspect)
         b->opt.suspect(b->opt.service->ctx, id);
     tsm_arena_release(&arena);
@@ -264,7 +259,7 @@ static int restore_meta(struct tsm_backup *b, const struct request *r, int fd, s
                                       text_of(r, "BackupRetentionPolicy"),
                                       text_of(r, "RestoreRetentionPolicy")};
     int rc = tsm_restore_meta(&b->opt, &names, tsm_buf_view(&r->upload), &b->restored, &out, err);
-    int sent = send_all(fd, out.data, out.len, rc == TSM_OK ? err : NULL);
+    int sent = send_all(&fd, out.data, out.len, rc == TSM_OK ? err : NULL);
     tsm_buf_release(&out);
     return rc == TSM_OK ? sent : rc;
 }

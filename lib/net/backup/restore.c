@@ -195,12 +195,6 @@ static la_ssize_t on_read(struct archive *archive, void *ctx, const void **p)
     return n;
 }
 
-static void on_left_out(void *ctx, const char *name)
-{
-    (void)ctx;
-    (void)name; /* influxd's archives also have its index */
-}
-
 static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
 {
     struct shard_run *run = ctx;
@@ -310,7 +304,7 @@ int tsm_restore_shard(const struct tsm_backup_options *opt, const struct tsm_met
                       const atomic_bool *stopping, struct tsm_err *err)
 {
     struct shard_run run = {.opt = opt, .stopping = stopping, .backup = backup, .fd = fd};
-    struct tsm_unpacked u = {.left_out = on_left_out};
+    struct tsm_unpacked u = {0}; /* influxd's index in the archive is left out */
     char *dir = tsm_path_join(opt->dir, "tsmkit-restore.tmp");
     uint8_t number[8] = {0}; /* the names in the archive have it, too */
     int rc = recv(fd, number, sizeof number, MSG_WAITALL) == sizeof number

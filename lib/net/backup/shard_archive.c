@@ -406,7 +406,8 @@ int tsm_shard_archive_read(const struct tsm_fs *fs, const struct tsm_archive *ap
         if (api->entry_filetype(e) != AE_IFREG)
             continue;
         if (!name || !is_in_shard(name)) {
-            u->left_out(u->ctx, name ? name : "");
+            if (u->left_out)
+                u->left_out(u->ctx, name ? name : "");
             continue;
         }
         if (u->policy) {

@@ -23,7 +23,7 @@ struct tsm_unpacked {
     uint64_t files, bytes;
     struct tsm_buf shard; /* db/rp/shard of the last file; the caller releases it */
     const char *policy;   /* "db/rp" that takes the place of the archive's own; may be NULL */
-    /* Gets the name of a file that does not belong into a shard. */
+    /* Gets the name of a file that does not belong into a shard. May be NULL. */
     void (*left_out)(void *ctx, const char *name);
     /* Gets each file when it is in its place; may be NULL. An error ends the unpacking. */
     int (*unpacked)(void *ctx, struct archive_entry *entry, struct tsm_err *err);

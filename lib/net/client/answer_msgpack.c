@@ -25,8 +25,7 @@ struct tsm_answer_msgpack {
     struct tsm_series_head head;
     struct tsm_arena texts; /* of the head */
     uint64_t rows;
-    int failed; /* TSM_EQUERY: a statement was answered with an error */
-    struct tsm_err err;
+    struct tsm_err err; /* of the first statement that was answered with an error */
 
     struct tsm_cells *cells; /* per column of the head */
     uint8_t **nulls;
@@ -317,9 +316,8 @@ static int end_statement(struct tsm_answer_msgpack *a, struct tsm_str error, str
     if (error.n) {
         struct tsm_err e;
         tsm_err_set(&e, TSM_EQUERY, "%.*s", (int)error.n, error.p);
-        if (!a->failed) /* the first one is the cause of those that follow */
+        if (!a->err.code) /* the first one is the cause of those that follow */
             a->err = e;
-        a->failed = TSM_EQUERY;
         return rc == TSM_OK ? tsm_sink_statement_end(a->opt.sink, e.msg, err) : rc;
     }
     return rc == TSM_OK ? tsm_sink_statement_end(a->opt.sink, NULL, err) : rc;
@@ -412,7 +410,7 @@ int tsm_answer_msgpack_end(struct tsm_answer_msgpack *a, uint64_t *rows, struct 
     *rows = a->rows;
     if (a->in_statement || msgpack_unpacker_message_size(&a->unpacker))
         return bad(err, "it ends too soon");
-    if (a->failed && err)
+    if (a->err.code && err)
         *err = a->err;
-    return a->failed;
+    return a->err.code;
 }

@@ -84,7 +84,6 @@ static int split_url(struct tsm_client *c, const char *url, struct tsm_err *err)
         tsm_buf_puts(&b, ":8086");
     while (b.len && b.data[b.len - 1] == '/')
         b.len--;
-    tsm_buf_cstr(&b);
     c->base = tsm_buf_detach(&b, NULL);
     return TSM_OK;
 }
@@ -207,11 +206,6 @@ bool tsm_client_login(const struct tsm_client *c, struct tsm_buf *user, struct t
     put_login(c, c->opt.user, CURLUPART_USER, user);
     put_login(c, c->opt.password, CURLUPART_PASSWORD, password);
     return user->len > 0;
-}
-
-unsigned tsm_client_retry_after(const struct tsm_client *c)
-{
-    return c->retry_after;
 }
 
 const char *tsm_client_index(const struct tsm_client *c)
@@ -557,6 +551,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     c->curl.easy_getinfo(c->handle, CURLINFO_RESPONSE_CODE, &status);
     *head = response_of(c, status);
     head->time = c->time;
+    head->retry_after = c->retry_after;
     head->silent = c->silent;
     c->curl.slist_free_all(headers);
     tsm_buf_release(&url);

@@ -67,6 +67,7 @@ struct tsm_response {
     bool gateway_failed;             /* 502 or 504 of a web proxy that got no response */
     bool silent;                     /* the request was given up, as pings got no answer */
     int64_t time;                    /* X-Tsm-Time: the server's clock; 0: not told */
+    unsigned retry_after;            /* Retry-After: seconds to wait; 0: not told */
 };
 
 struct tsm_client_parameter {
@@ -132,8 +133,6 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
 int tsm_client_result(int rc, const struct tsm_client_request *r, const char *server,
                       const struct tsm_response *head, struct tsm_buf *text, struct tsm_err *err);
 const struct tsm_client_options *tsm_client_settings(const struct tsm_client *c);
-/* Seconds that the last answer asked to wait (Retry-After); 0: it did not. */
-unsigned tsm_client_retry_after(const struct tsm_client *c);
 /* X-Tsm-Index of the last answer; empty: it had none. */
 const char *tsm_client_index(const struct tsm_client *c);
 /* The same of X-Tsm-Limits. */

@@ -304,7 +304,7 @@ static int copy_range(struct run *r, const struct key *keys, size_t n, int64_t f
             p.is_unsigned = !can_quote(field); /* then it has no other type */
             rc = p.is_unsigned ? TSM_OK : explain(r, &keys[i], from, to, &p, err);
         }
-        if (p.is_unsigned && tsm_name_set_find(&r->unsigned_fields, field, 0) == SIZE_MAX)
+        if (p.is_unsigned)
             tsm_name_set_add(&r->unsigned_fields, field, 0);
     }
     for (size_t i = 0; i < (needs_types(r) ? n : 1) && rc == TSM_OK; i++) {

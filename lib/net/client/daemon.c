@@ -53,10 +53,8 @@ int tsm_daemon_find(const char *dir, bool *lives, struct tsm_buf *url, struct ts
     *lives = fd >= 0;
     if (fd >= 0)
         close(fd);
-    if (*lives && url) {
-        tsm_buf_puts(url, "unix:");
-        tsm_buf_puts(url, path);
-    }
+    if (*lives && url)
+        tsm_buf_printf(url, "unix:%s", path);
     tsm_free(path);
     return rc;
 }

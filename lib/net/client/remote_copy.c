@@ -22,7 +22,6 @@ static int ask(const struct tsm_remote_copy *c, const char *path, struct tsm_buf
                                    .otherwise = TSM_EIO,
                                    .no_route = "needs a release after 0.3.0",
                                    .named = true};
-    tsm_buf_reset(out);
     return tsm_target_call(c->member, &r, out, err);
 }
 
@@ -99,6 +98,7 @@ static int read_piece(const struct tsm_remote_copy *c, const struct tsm_backup_f
                      f - c->m.files, (uint64_t)f->mtime);
     if (offset)
         snprintf(path + n, sizeof path - (size_t)n, "&offset=%" PRIu64, *offset);
+    tsm_buf_reset(out);
     int rc = ask(c, path, out, err);
     if (rc == TSM_OK && (offset ? !out->len : out->len != NUMBER))
         rc = tsm_err_set(err, TSM_EIO, "%s: %s is cut short", tsm_target_name(c->member), f->name);
@@ -178,11 +178,8 @@ static int check_shard(const struct tsm_remote_copy *c, const struct tsm_backup_
                        struct tsm_err *err)
 {
     char path[PATH_SIZE];
-    struct tsm_buf out = {0};
     snprintf(path, sizeof path, "/cluster/backup?copy=%s&shard=%" PRIu64, c->number, f->shard);
-    int rc = ask(c, path, &out, err);
-    tsm_buf_release(&out);
-    return rc;
+    return ask(c, path, NULL, err);
 }
 
 int tsm_remote_copy_fetch(struct tsm_remote_copy *c, const struct tsm_fs *fs, const char *folder,

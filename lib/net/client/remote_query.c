@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "base/alloc.h"
-#include "base/map.h"
+#include "base/names.h"
 #include "net/client/answer_msgpack.h"
 #include "influxql/parser.h"
 #include "query/context/row_sink.h"
@@ -12,9 +12,8 @@
 #include "base/banned.h"
 
 struct remote_query {
-    struct tsm_answer_msgpack *answer;
-    struct tsm_ast ast;  /* of our own parser, which may know less than the server */
-    struct tsm_map tags; /* "measurement NUL tag key" */
+    struct tsm_ast ast;       /* of our own parser, which may know less than the server */
+    struct tsm_name_set tags; /* "measurement NUL tag key" */
     struct tsm_arena texts;
     struct tsm_buf key; /* scratch */
 };
@@ -34,8 +33,7 @@ static struct tsm_str tag_name(struct tsm_buf *out, struct tsm_str measurement,
 static bool is_tag(void *ctx, struct tsm_str measurement, struct tsm_str column)
 {
     struct remote_query *q = ctx;
-    struct tsm_str name = tag_name(&q->key, measurement, column);
-    return tsm_map_get(&q->tags, name, tsm_hash(name)) != TSM_MAP_NONE;
+    return tsm_name_set_find(&q->tags, tag_name(&q->key, measurement, column), 0) != SIZE_MAX;
 }
 
 /* A row of SHOW TAG KEYS. */
@@ -46,9 +44,7 @@ static void note_tag(void *ctx, const struct tsm_series_head *head, const struct
     if (columns[0].type != TSM_STRING)
         return;
     struct tsm_str name = tag_name(&q->key, head->name, columns[0].v.s[row]);
-    uint64_t hash = tsm_hash(name);
-    if (tsm_map_get(&q->tags, name, hash) == TSM_MAP_NONE)
-        tsm_map_put(&q->tags, tsm_arena_str(&q->texts, name), hash, 1);
+    tsm_name_set_add(&q->tags, tsm_arena_str(&q->texts, name), 0);
 }
 
 /* ---- asking ---------------------------------------------------------------------------------- */
@@ -56,11 +52,10 @@ static void note_tag(void *ctx, const struct tsm_series_head *head, const struct
 static int take_msgpack(void *ctx, const char *content_type, const uint8_t *p, size_t n,
                         struct tsm_err *err)
 {
-    struct remote_query *q = ctx;
     if (strncasecmp(content_type, TSM_MSGPACK_CONTENT_TYPE, strlen(TSM_MSGPACK_CONTENT_TYPE)) != 0)
         return tsm_err_set(err, TSM_ECORRUPT, "the server answers in '%s', not in MessagePack",
                            content_type);
-    return tsm_answer_msgpack_feed(q->answer, p, n, err);
+    return tsm_answer_msgpack_feed(ctx, p, n, err);
 }
 
 static int take_rows(void *ctx, const char *content_type, const uint8_t *p, size_t n,
@@ -144,21 +139,18 @@ static struct tsm_client_request query_request(const struct tsm_remote_query *wh
     };
 }
 
-static int ask_msgpack(struct tsm_client *c, struct remote_query *q,
-                       const struct tsm_remote_query *what, const struct tsm_answer_options *opt,
-                       uint64_t *rows, struct tsm_err *err)
+static int ask_msgpack(struct tsm_client *c, const struct tsm_remote_query *what,
+                       const struct tsm_answer_options *opt, uint64_t *rows, struct tsm_err *err)
 {
     struct tsm_client_parameter space[PARAMETERS];
     struct tsm_client_request r = query_request(what, space);
     r.accept = TSM_MSGPACK_CONTENT_TYPE;
     r.take = take_msgpack;
-    r.ctx = q;
-    q->answer = tsm_answer_msgpack_new(opt);
+    r.ctx = tsm_answer_msgpack_new(opt);
     int rc = send_request(c, &r, err);
     if (rc == TSM_OK)
-        rc = tsm_answer_msgpack_end(q->answer, rows, err);
-    tsm_answer_msgpack_free(q->answer);
-    q->answer = NULL;
+        rc = tsm_answer_msgpack_end(r.ctx, rows, err);
+    tsm_answer_msgpack_free(r.ctx);
     return rc;
 }
 
@@ -169,7 +161,7 @@ static int learn_tags(struct tsm_client *c, struct remote_query *q,
     struct tsm_answer_options opt = {.sink = &reader.sink};
     struct tsm_remote_query show = {.text = TSM_STR("SHOW TAG KEYS"), .database = what->database};
     uint64_t rows;
-    int rc = ask_msgpack(c, q, &show, &opt, &rows, err);
+    int rc = ask_msgpack(c, &show, &opt, &rows, err);
     return rc == TSM_EQUERY ? TSM_OK : rc;
 }
 
@@ -184,9 +176,9 @@ static int ask_foreign(struct tsm_client *c, const struct tsm_remote_query *what
     if (what->needs_tags)
         opt.is_tag = is_tag;
     if (rc == TSM_OK)
-        rc = ask_msgpack(c, &q, what, &opt, rows, err);
+        rc = ask_msgpack(c, what, &opt, rows, err);
     tsm_ast_release(&q.ast);
-    tsm_map_release(&q.tags);
+    tsm_name_set_release(&q.tags);
     tsm_arena_release(&q.texts);
     tsm_buf_release(&q.key);
     return rc;
@@ -204,12 +196,9 @@ int tsm_remote_query_run(struct tsm_client *c, const struct tsm_remote_query *wh
         return ask_foreign(c, what, sink, rows ? rows : &none, err);
     struct tsm_client_parameter space[PARAMETERS];
     struct tsm_client_request r = query_request(what, space);
-    struct tsm_buf path = {0};
-    if (what->settings) {
-        tsm_buf_printf(&path, "%s?%s", r.path, what->settings);
-        r.path = tsm_buf_cstr(&path);
-    }
+    char *path = what->settings ? tsm_asprintf("%s?%s", r.path, what->settings) : NULL;
+    r.path = path ? path : r.path;
     rc = ask_rows(c, &r, what->damage, sink, rows ? rows : &none, err);
-    tsm_buf_release(&path);
+    tsm_free(path);
     return rc;
 }

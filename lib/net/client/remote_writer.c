@@ -239,7 +239,7 @@ static int post(struct tsm_remote_writer *w, struct tsm_response *head, struct t
                 return answer(w, TSM_EQUERY, err);
             rc = answer(w, head->code == TSM_EUNKNOWN ? TSM_EUNKNOWN : TSM_EBUSY, err);
         }
-        if (!tsm_backoff_wait(&backoff, tsm_client_retry_after(w->client) * TSM_SEC))
+        if (!tsm_backoff_wait(&backoff, head->retry_after * TSM_SEC))
             return rc;
         if (!told && opt->warn && err)
             opt->warn(opt->warn_ctx, err->msg);

@@ -394,8 +394,8 @@ static bool forgets_index(struct tsm_target *t, const struct tsm_target_answer *
 
 /* *again: another member may be asked; *anew: this one, as the index that it did not know is
  * forgotten now, or as the password goes along now. */
-static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client_request *r,
-                    struct tsm_target_answer *a, bool *again, bool *anew, struct tsm_err *err)
+static int ask_member(struct tsm_target *t, size_t member, const struct tsm_client_request *r,
+                      struct tsm_target_answer *a, bool *again, bool *anew, struct tsm_err *err)
 {
     struct tsm_account *account = tsm_account_enter(NULL); /* connections outlive the request */
     struct taking taking = {.r = r, .target = t, .member = member};
@@ -454,14 +454,6 @@ static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client
     *again = (rc == TSM_EBUSY || (rc == TSM_EUNKNOWN && !r->once)) && !taking.taken &&
              a->head.reason != TSM_REASON_TYPE_PENDING;
     return rc;
-}
-
-static int ask_member(struct tsm_target *t, size_t member, const struct tsm_client_request *r,
-                      struct tsm_target_answer *a, bool *again, struct tsm_err *err)
-{
-    bool anew = false;
-    int rc = ask_once(t, member, r, a, again, &anew, err);
-    return anew ? ask_once(t, member, r, a, again, &anew, err) : rc;
 }
 
 /* Lists the members in the order in which they are asked. *best is the best state of any. */
@@ -532,7 +524,10 @@ int tsm_target_ask(struct tsm_target *t, const struct tsm_client_request *r,
         }
         own.of_member = true;
         own.hurry = i == 0 && n > 1 ? r->hurry : 0;
-        rc = ask_member(t, members[i], &own, a, &again, err);
+        bool anew = false;
+        rc = ask_member(t, members[i], &own, a, &again, &anew, err);
+        if (anew)
+            rc = ask_member(t, members[i], &own, a, &again, &anew, err);
         if (own.hurry && rc == TSM_EUNKNOWN)
             members[n++] = members[0];
         unknown |= rc == TSM_EUNKNOWN;

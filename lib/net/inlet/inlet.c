@@ -307,8 +307,7 @@ static void begin_try(struct tsm_inlet *in, struct tsm_inlet_part *p)
         atomic_store(&p->pending, true);
         in->service->write(in->service->ctx, &to, &points, &own, written, p);
     }
-    if (meta)
-        tsm_meta_unref(meta);
+    tsm_meta_unref(meta);
 }
 
 /* Looks at the result of a try. True: the points are stored or lost. */
@@ -336,17 +335,10 @@ static bool has_turn(const struct tsm_inlet *in, size_t at)
     return true;
 }
 
-static void update(struct tsm_inlet *in)
-{
-    const struct tsm_meta *m = follow_map(in);
-    if (m)
-        tsm_meta_unref(m);
-}
-
 int64_t tsm_inlet_work(struct tsm_inlet *in, int64_t most)
 {
     size_t n = 0;
-    update(in);
+    tsm_meta_unref(follow_map(in));
     for (size_t i = 0; i < in->nparts; i++) {
         struct tsm_inlet_part *p = in->parts[i];
         if (p->sent && !atomic_load(&p->pending) && end_try(in, p))
@@ -355,7 +347,7 @@ int64_t tsm_inlet_work(struct tsm_inlet *in, int64_t most)
             in->parts[n++] = p;
     }
     in->nparts = n;
-    update(in);
+    tsm_meta_unref(follow_map(in));
     for (size_t i = 0; i < in->nparts; i++) {
         struct tsm_inlet_part *p = in->parts[i];
         if (p->due <= tsm_monotonic() && has_turn(in, i))
@@ -408,8 +400,7 @@ void tsm_inlet_add(struct tsm_inlet *in, struct tsm_str text, const struct tsm_i
     }
     if (lost)
         in->lost(in->ctx, lost, false, "too many points wait for a group that takes none");
-    if (m)
-        tsm_meta_unref(m);
+    tsm_meta_unref(m);
     tsm_routing_release(&r);
     tsm_points_release(&points);
     tsm_inlet_work(in, 0);

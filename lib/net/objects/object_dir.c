@@ -315,19 +315,14 @@ int tsm_object_add(struct tsm_object_new *n, const void *p, size_t size, struct 
     return tsm_file_write(&n->file, p, size, err);
 }
 
-static void free_new(struct tsm_object_new *n)
-{
-    XXH3_freeState(n->digest);
-    tsm_free(n->name);
-    tsm_free(n);
-}
-
 void tsm_object_abandon(struct tsm_object_new *n)
 {
     if (!n)
         return;
     tsm_file_abandon(&n->file);
-    free_new(n);
+    XXH3_freeState(n->digest);
+    tsm_free(n->name);
+    tsm_free(n);
 }
 
 /* Gives the object the version o, whose content is in `file`. */
@@ -349,7 +344,6 @@ static int replace(struct tsm_object_dir *d, const char *name, struct tsm_file *
         if (old->gone != o->gone || old->digest != o->digest)
             rc = tsm_err_set(err, TSM_EEXISTS, "there is a newer version of the object");
         *o = *old;
-        tsm_file_abandon(file);
     } else {
         path = path_of(folder, o);
         rc = tsm_fs_make_dirs(d->fs, folder, err);
@@ -359,7 +353,6 @@ static int replace(struct tsm_object_dir *d, const char *name, struct tsm_file *
             rc = remove_versions(d, folder, o->version, o, err);
     }
     pthread_mutex_unlock(&d->change);
-    tsm_file_abandon(file);
     tsm_free(v.items);
     tsm_free(path);
     tsm_free(folder);
@@ -377,8 +370,7 @@ int tsm_object_install(struct tsm_object_new *n, struct tsm_object *o, struct ts
     o->size = n->file.size;
     if (rc == TSM_OK)
         rc = replace(n->d, n->name, &n->file, o, err);
-    tsm_file_abandon(&n->file);
-    free_new(n);
+    tsm_object_abandon(n);
     return rc;
 }
 
@@ -390,7 +382,7 @@ int tsm_object_remove(struct tsm_object_dir *d, struct tsm_str name, uint64_t ve
     int rc = tsm_object_begin(d, name, 0, &n, err);
     if (rc == TSM_OK) {
         rc = replace(d, n->name, &n->file, &mark, err);
-        free_new(n);
+        tsm_object_abandon(n);
     }
     return rc;
 }
@@ -448,43 +440,33 @@ int tsm_object_check(struct tsm_object_dir *d, struct tsm_str name, struct tsm_e
 
 /* ---- the directory --------------------------------------------------------------------------- */
 
-static int make_folder(const struct tsm_object_dir *d, const char *name, struct tsm_err *err)
-{
-    char *path = tsm_asprintf("%s/%s", d->dir, name);
-    int rc = tsm_fs_make_dirs(d->fs, path, err);
-    tsm_free(path);
-    return rc;
-}
-
 int tsm_object_dir_open(const struct tsm_fs *fs, const char *dir, struct tsm_reserve reserve,
                         struct tsm_object_dir **out, struct tsm_err *err)
 {
     struct tsm_object_dir *d = tsm_calloc(1, sizeof *d);
-    struct tsm_buf path = {0};
+    char *lock = tsm_asprintf("%s/lock", dir), *incoming = tsm_asprintf("%s/incoming", dir);
+    char *damaged = tsm_asprintf("%s/damaged", dir);
     char holder[64];
     d->fs = fs;
     d->dir = tsm_strdup(dir);
     d->reserve = reserve;
     pthread_mutex_init(&d->change, NULL);
-    tsm_buf_printf(&path, "%s/objects", dir);
-    d->objects = tsm_strdup(tsm_buf_cstr(&path));
+    d->objects = tsm_asprintf("%s/objects", dir);
     snprintf(holder, sizeof holder, "tsm-raftd, process %d", (int)getpid());
     int rc = tsm_fs_make_dirs(fs, dir, err);
-    tsm_buf_reset(&path);
-    tsm_buf_printf(&path, "%s/lock", dir);
     if (rc == TSM_OK)
-        rc = tsm_lock_take(fs, tsm_buf_cstr(&path), holder, &d->lock, err);
-    tsm_buf_reset(&path);
-    tsm_buf_printf(&path, "%s/incoming", dir);
+        rc = tsm_lock_take(fs, lock, holder, &d->lock, err);
     if (rc == TSM_OK)
-        rc = tsm_fs_remove_tree(fs, tsm_buf_cstr(&path), err);
+        rc = tsm_fs_remove_tree(fs, incoming, err);
     if (rc == TSM_OK)
-        rc = make_folder(d, "incoming", err);
+        rc = tsm_fs_make_dirs(fs, incoming, err);
     if (rc == TSM_OK)
-        rc = make_folder(d, "objects", err);
+        rc = tsm_fs_make_dirs(fs, d->objects, err);
     if (rc == TSM_OK)
-        rc = make_folder(d, "damaged", err);
-    tsm_buf_release(&path);
+        rc = tsm_fs_make_dirs(fs, damaged, err);
+    tsm_free(lock);
+    tsm_free(incoming);
+    tsm_free(damaged);
     if (rc == TSM_OK)
         *out = d;
     else

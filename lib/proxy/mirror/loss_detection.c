@@ -498,11 +498,8 @@ struct tsm_holdings *tsm_holdings_new(const struct tsm_holdings_options *opt)
 int tsm_holdings_add(struct tsm_holdings *h, struct tsm_target *t, const char *dir,
                      struct tsm_err *err)
 {
-    struct tsm_buf path = {0};
     struct server *s = tsm_calloc(1, sizeof *s);
-    tsm_buf_printf(&path, "%s/holdings", dir);
-    tsm_buf_cstr(&path);
-    s->path = tsm_buf_detach(&path, NULL);
+    s->path = tsm_asprintf("%s/holdings", dir);
     s->target = t;
     s->missed = true;
     atomic_init(&s->answers, true);
