@@ -68,6 +68,18 @@ int tsm_cluster_post(const struct tsm_cluster *c, const char *path, struct tsm_s
     return send_request(c, &r, timeout, out, err);
 }
 
+int tsm_cluster_get_catalog(const struct tsm_cluster *c, const char *path, int64_t timeout,
+                            struct tsm_meta *m, struct tsm_err *err)
+{
+    struct tsm_buf out = {0};
+    *m = (struct tsm_meta){0};
+    int rc = tsm_cluster_ask(c, path, NULL, "", timeout, &out, err);
+    if (rc == TSM_OK)
+        rc = tsm_meta_decode(out.data, out.len, m, err);
+    tsm_buf_release(&out);
+    return rc;
+}
+
 static int look(const struct tsm_cluster *c, const char *path, json_t **status, struct tsm_err *err)
 {
     struct tsm_buf out = {0};

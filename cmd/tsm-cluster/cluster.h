@@ -16,6 +16,7 @@
 #include "meta/meta_db.h"
 
 #define TSM_CLUSTER_COPY_TIMEOUT (10 * TSM_MINUTE) /* until all points are in files */
+#define TSM_CLUSTER_CATALOG "/cluster/meta?consistency=strong"
 
 struct tsm_cluster {
     const struct tsm_program *program;
@@ -39,29 +40,30 @@ struct tsm_cluster {
     struct tsm_keep keep;
     char **operands;
     int noperands;
+    int status; /* the exit status, if the command returns TSM_OK */
 };
 
-/* Each returns TSM_OK, or the error that ended it. *status gets the exit status. */
-int tsm_cluster_status(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_wait(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_lead(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_remove(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_replace(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_credentials(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_revoke(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_store(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_recover(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_scrub(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_restore(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_restore_database(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_groups(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_measurements(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_place(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_move(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_drain(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_strays(struct tsm_cluster *c, int *status, struct tsm_err *err);
-int tsm_cluster_forget(struct tsm_cluster *c, int *status, struct tsm_err *err);
+/* Each returns TSM_OK, or the error that ended it. */
+int tsm_cluster_status(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_wait(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_lead(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_remove(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_replace(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_credentials(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_revoke(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_store(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_recover(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_scrub(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_backup(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_restore(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_restore_database(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_groups(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_measurements(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_place(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_move(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_drain(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_strays(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_forget(struct tsm_cluster *c, struct tsm_err *err);
 
 /* ---- for cluster_*.c; c is a struct tsm_cluster, also in the callbacks of a move ---- */
 
@@ -75,6 +77,9 @@ int tsm_cluster_ask(const struct tsm_cluster *c, const char *path, const char *n
 /* The same with a body. */
 int tsm_cluster_post(const struct tsm_cluster *c, const char *path, struct tsm_str body,
                      int64_t timeout, struct tsm_buf *out, struct tsm_err *err);
+/* Gets a catalog from the route `path`. The caller releases it after TSM_OK. */
+int tsm_cluster_get_catalog(const struct tsm_cluster *c, const char *path, int64_t timeout,
+                            struct tsm_meta *m, struct tsm_err *err);
 /* cluster_backup.c: a run with the options of the command, and its end; also after an error. */
 struct tsm_backup_run;
 int tsm_cluster_begin_run(const struct tsm_cluster *c, struct tsm_backup_run *r,
@@ -85,6 +90,7 @@ void tsm_cluster_tell_restored(const struct tsm_cluster *c, const struct tsm_bac
  * caller unpins the other one, and releases `earlier`. */
 struct tsm_cluster_renewal {
     struct tsm_target *member; /* the source, which is told of damage; NULL: the daemon of -d */
+    struct tsm_cluster *cluster;
     const char *folder, *pool;
     struct tsm_manifest earlier;
 };

@@ -88,20 +88,14 @@ static const char *label_of(const char *folder, struct tsm_arena *a)
     return tsm_arena_printf(a, "%.40s-%08" PRIx32, name, (uint32_t)hash);
 }
 
-struct pinning {
-    struct tsm_cluster *c;
-    struct tsm_cluster_renewal *renewal;
-};
-
 static int pin(void *ctx, struct tsm_manifest *m, struct tsm_err *err)
 {
-    const struct pinning *p = ctx;
-    struct tsm_cluster_renewal *renewal = p->renewal;
+    struct tsm_cluster_renewal *renewal = ctx;
     renewal->pool = find_pool(m); /* the backup may have kept tails of its own */
     if (!renewal->pool)
         return TSM_OK;
     struct tsm_ship s = {
-        .to = {.fs = &tsm_fs_posix, .url = renewal->pool}, .say = say, .ctx = p->c};
+        .to = {.fs = &tsm_fs_posix, .url = renewal->pool}, .say = say, .ctx = renewal->cluster};
     int rc = tsm_ship_start(&s, err);
     if (rc == TSM_OK)
         rc = tsm_ship_pin(&s, m, label_of(renewal->folder, &m->arena), err);
@@ -160,12 +154,12 @@ void tsm_cluster_unpin_generation(void *ctx, const char *folder, const char *suc
 int tsm_cluster_renew(struct tsm_cluster *c, struct tsm_backup_run *r, struct tsm_manifest *m,
                       struct tsm_cluster_renewal *renewal, struct tsm_err *err)
 {
-    struct pinning p = {c, renewal};
+    renewal->cluster = c;
     renewal->folder = r->to;
     renewal->pool = find_pool(m);
     tsm_backup_load(&tsm_fs_posix, r->to, &renewal->earlier, NULL);
     r->chosen = c->references && !c->dry_run ? pin : NULL;
-    r->chosen_ctx = &p;
+    r->chosen_ctx = renewal;
     int rc = tsm_backup_take(r, m, err);
     r->chosen_ctx = NULL;
     struct tsm_suspect source = {.member = renewal->member,
@@ -248,10 +242,9 @@ void tsm_cluster_tell_restored(const struct tsm_cluster *c, const struct tsm_bac
                      r->evicted, r->to);
 }
 
-int tsm_cluster_restore(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_restore(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_backup_run r = {.from = c->operands[0], .to = c->operands[1]};
-    (void)status;
     if (c->group)
         return tsm_err_set(err, TSM_EUSAGE, "%s: --group needs the backup of a cluster", r.from);
     int rc = tsm_cluster_begin_run(c, &r, err);

@@ -41,26 +41,18 @@ static bool answers(const json_t *member)
     return strcmp(trouble, "silent") != 0 && strcmp(trouble, "cut off") != 0;
 }
 
-/* "; no answer from a:8090, b:8090", or nothing. */
-static void add_silent(struct tsm_buf *out, const json_t *status)
-{
-    const json_t *m;
-    const char *before = "; no answer from ";
-    size_t i;
-    json_array_foreach(json_object_get(status, "members"), i, m)
-    {
-        if (!answers(m)) {
-            tsm_buf_printf(out, "%s%s", before, tsm_cluster_text(m, "address"));
-            before = ", ";
-        }
-    }
-}
-
 /* An error that something was not done, with those who may be the cause. */
 static int not_done(const json_t *status, struct tsm_err *err, const char *what)
 {
     struct tsm_buf silent = {0};
-    add_silent(&silent, status);
+    const json_t *m;
+    size_t i;
+    json_array_foreach(json_object_get(status, "members"), i, m)
+    {
+        if (!answers(m))
+            tsm_buf_printf(&silent, "%s%s", silent.len ? ", " : "; no answer from ",
+                           tsm_cluster_text(m, "address"));
+    }
     int rc = tsm_err_set(err, TSM_EBUSY, "%s%s", what, tsm_buf_cstr(&silent));
     tsm_buf_release(&silent);
     return rc;
@@ -102,11 +94,10 @@ static int change(const struct tsm_cluster *c, const char *path, const char *mem
     return rc;
 }
 
-int tsm_cluster_lead(struct tsm_cluster *c, int *exit_status, struct tsm_err *err)
+int tsm_cluster_lead(struct tsm_cluster *c, struct tsm_err *err)
 {
     const char *name = c->operands[0];
     json_t *status;
-    (void)exit_status;
     int rc = tsm_cluster_look(c, &status, err);
     if (rc != TSM_OK)
         return rc;
@@ -139,11 +130,10 @@ static int check_removal(const json_t *status, const json_t *old, const json_t *
     return check_majority(status, old, more, err);
 }
 
-int tsm_cluster_remove(struct tsm_cluster *c, int *exit_status, struct tsm_err *err)
+int tsm_cluster_remove(struct tsm_cluster *c, struct tsm_err *err)
 {
     const char *name = c->operands[0];
     json_t *status;
-    (void)exit_status;
     int rc = tsm_cluster_look(c, &status, err);
     if (rc != TSM_OK)
         return rc;
@@ -241,7 +231,7 @@ static bool has_majority(const json_t *status)
     return strcmp(tsm_cluster_text(status, "state"), "no majority") != 0;
 }
 
-int tsm_cluster_replace(struct tsm_cluster *c, int *exit_status, struct tsm_err *err)
+int tsm_cluster_replace(struct tsm_cluster *c, struct tsm_err *err)
 {
     int64_t now = tsm_monotonic();
     struct replacing r = {.old = c->operands[0],
@@ -250,7 +240,6 @@ int tsm_cluster_replace(struct tsm_cluster *c, int *exit_status, struct tsm_err 
                           .led_at = now};
     bool done = false, first = true;
     int rc = TSM_OK;
-    (void)exit_status;
     while (!done) {
         json_t *status;
         rc = tsm_cluster_look(c, &status, err);

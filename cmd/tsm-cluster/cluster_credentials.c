@@ -12,18 +12,6 @@ static int64_t patience(const struct tsm_cluster *c)
     return c->timeout ? c->timeout : 20 * TSM_SEC;
 }
 
-/* A group without a map has credentials, too: those of its proxies. */
-static int get_catalog(const struct tsm_cluster *c, struct tsm_meta *m, struct tsm_err *err)
-{
-    struct tsm_buf out = {0};
-    int rc = tsm_cluster_ask(c, "/cluster/meta?consistency=strong", NULL, "", patience(c), &out,
-                             err);
-    if (rc == TSM_OK)
-        rc = tsm_meta_decode(out.data, out.len, m, err);
-    tsm_buf_release(&out);
-    return rc;
-}
-
 static void put_entry(struct tsm_buf *out, const struct tsm_credential_entry *e, bool json)
 {
     char id[TSM_CREDENTIAL_ID_SIZE], since[TSM_TIME_TEXT_MAX];
@@ -42,13 +30,13 @@ static void put_entry(struct tsm_buf *out, const struct tsm_credential_entry *e,
     }
 }
 
-int tsm_cluster_credentials(struct tsm_cluster *c, int *status, struct tsm_err *err)
+/* A group without a map has credentials, too: those of its proxies. */
+int tsm_cluster_credentials(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_meta m;
     struct tsm_buf out = {0};
     bool json = strcmp(c->format, "json") == 0;
-    (void)status;
-    int rc = get_catalog(c, &m, err);
+    int rc = tsm_cluster_get_catalog(c, TSM_CLUSTER_CATALOG, patience(c), &m, err);
     if (rc != TSM_OK)
         return rc;
     for (size_t i = 0; i < m.credentials.n; i++) {
@@ -65,12 +53,11 @@ int tsm_cluster_credentials(struct tsm_cluster *c, int *status, struct tsm_err *
     return TSM_OK;
 }
 
-int tsm_cluster_revoke(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_revoke(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_meta m;
     const char *id = c->operands[0];
-    (void)status;
-    int rc = get_catalog(c, &m, err);
+    int rc = tsm_cluster_get_catalog(c, TSM_CLUSTER_CATALOG, patience(c), &m, err);
     if (rc != TSM_OK)
         return rc;
     const struct tsm_credential_entry *e = tsm_meta_credential_by_id(&m, tsm_str_of(id));

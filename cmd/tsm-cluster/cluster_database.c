@@ -57,43 +57,34 @@ struct restoring {
 
 /* ---- the database on the server -------------------------------------------------------------- */
 
-/* Runs a statement: head, the name, tail. */
-static int run(struct restoring *r, const char *head, struct tsm_str name, const char *tail,
+/* Runs a statement on the new database, or on its policy rp unless that is NULL. */
+static int run(struct restoring *r, const char *verb, const struct tsm_str *rp, const char *tail,
                struct tsm_err *err)
 {
     struct tsm_buf text = {0};
-    tsm_buf_puts(&text, head);
-    tsm_quote_ident(&text, name);
+    tsm_buf_printf(&text, "%s %s ", verb, rp ? "RETENTION POLICY" : "DATABASE");
+    if (rp) {
+        tsm_quote_ident(&text, *rp);
+        tsm_buf_puts(&text, " ON ");
+    }
+    tsm_quote_ident(&text, r->name);
     tsm_buf_puts(&text, tail);
     int rc = tsm_remote_writer_statement(r->writer, tsm_buf_view(&text), err);
     tsm_buf_release(&text);
     return rc;
 }
 
-/* Whether the first column of the answer has the name. */
-static int has_name(struct restoring *r, const char *query, struct tsm_str name, bool *has,
-                    struct tsm_err *err)
-{
-    struct tsm_asker asker = {.client = r->client};
-    struct tsm_names names = {0};
-    int rc = tsm_ask_names(&asker, query, 0, &names, err);
-    *has = false;
-    for (size_t i = 0; i < names.n; i++)
-        *has |= tsm_str_eq(tsm_str_of(names.names[i]), name);
-    tsm_names_release(&names);
-    return rc;
-}
-
 /* Nobody else's database is written to. */
 static int look_at_name(struct restoring *r, bool *there, struct tsm_err *err)
 {
+    struct tsm_asker asker = {.client = r->client};
     bool begun = false;
     struct tsm_buf query = {0};
-    int rc = has_name(r, "SHOW DATABASES", r->name, there, err);
+    int rc = tsm_ask_has(&asker, "SHOW DATABASES", r->name, there, err);
     tsm_buf_puts(&query, "SHOW RETENTION POLICIES ON ");
     tsm_quote_ident(&query, r->name);
     if (rc == TSM_OK && *there)
-        rc = has_name(r, tsm_buf_cstr(&query), TSM_STR(MARK), &begun, err);
+        rc = tsm_ask_has(&asker, tsm_buf_cstr(&query), TSM_STR(MARK), &begun, err);
     tsm_buf_release(&query);
     if (rc == TSM_OK && *there && !begun)
         rc = tsm_err_set(err, TSM_EEXISTS,
@@ -106,15 +97,13 @@ static int make_policy(struct restoring *r, const struct tsm_database *db, const
                        struct tsm_err *err)
 {
     struct tsm_buf tail = {0};
-    tsm_buf_puts(&tail, " ON ");
-    tsm_quote_ident(&tail, r->name);
     tsm_buf_printf(&tail, " DURATION INF REPLICATION 1 SHARD DURATION %llds%s",
                    (long long)(rp->shard_group_duration / TSM_SEC),
                    tsm_str_eq(rp->name, db->default_rp) ? " DEFAULT" : "");
-    int rc = run(r, "CREATE RETENTION POLICY ", rp->name, tsm_buf_cstr(&tail), err);
+    int rc = run(r, "CREATE", &rp->name, tsm_buf_cstr(&tail), err);
     /* An interrupted run may have left it with the duration of one of its shards. */
     if (rc == TSM_OK)
-        rc = run(r, "ALTER RETENTION POLICY ", rp->name, tsm_buf_cstr(&tail), err);
+        rc = run(r, "ALTER", &rp->name, tsm_buf_cstr(&tail), err);
     tsm_buf_release(&tail);
     return rc;
 }
@@ -125,10 +114,8 @@ static int set_limits(struct restoring *r, const struct tsm_rp *rp, struct tsm_e
     struct tsm_buf tail = {0};
     if (rp->limits.future <= 0 && rp->limits.past <= 0)
         return TSM_OK;
-    tsm_buf_puts(&tail, " ON ");
-    tsm_quote_ident(&tail, r->name);
     tsm_write_limits_print(&tail, &rp->limits);
-    int rc = run(r, "ALTER RETENTION POLICY ", rp->name, tsm_buf_cstr(&tail), err);
+    int rc = run(r, "ALTER", &rp->name, tsm_buf_cstr(&tail), err);
     tsm_buf_release(&tail);
     return rc;
 }
@@ -230,8 +217,7 @@ static int copy_policy(struct restoring *r, struct tsm_str rp, struct tsm_err *e
 static int copy_database(struct restoring *r, const struct tsm_database *db, bool there,
                          struct tsm_err *err)
 {
-    struct tsm_buf tail = {0};
-    int rc = there ? TSM_OK : run(r, "CREATE DATABASE ", r->name, " WITH NAME " MARK, err);
+    int rc = there ? TSM_OK : run(r, "CREATE", NULL, " WITH NAME " MARK, err);
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
         rc = make_policy(r, db, &db->rps[i], err);
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
@@ -239,12 +225,7 @@ static int copy_database(struct restoring *r, const struct tsm_database *db, boo
             rc = copy_policy(r, db->rps[i].name, err);
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
         rc = set_limits(r, &db->rps[i], err);
-    tsm_buf_puts(&tail, " ON ");
-    tsm_quote_ident(&tail, r->name);
-    if (rc == TSM_OK)
-        rc = run(r, "DROP RETENTION POLICY ", TSM_STR(MARK), tsm_buf_cstr(&tail), err);
-    tsm_buf_release(&tail);
-    return rc;
+    return rc == TSM_OK ? run(r, "DROP", &TSM_STR(MARK), "", err) : rc;
 }
 
 static void tell(const struct restoring *r, const struct tsm_database *db,
@@ -317,7 +298,7 @@ static int open_parts(struct restoring *r, struct tsm_cluster_backup *b, struct 
     return rc;
 }
 
-int tsm_cluster_restore_database(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_restore_database(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct restoring r = {.cluster = c,
 
@@ -335,7 +316,7 @@ int tsm_cluster_restore_database(struct tsm_cluster *c, int *status, struct tsm_
                               c->operands[1]);
     if (rc == TSM_OK && r.rejected) {
         tsm_complain(c->program, "%" PRIu64 " rows were rejected: %s", r.rejected, r.cause.msg);
-        *status = TSM_EXIT_REJECTED;
+        c->status = TSM_EXIT_REJECTED;
     }
     for (size_t i = 0; i < r.nparts; i++) {
         tsm_manifest_release(&r.parts[i].m);

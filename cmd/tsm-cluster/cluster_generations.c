@@ -49,7 +49,7 @@ static int prune(struct tsm_cluster *c, struct tsm_generations *g, struct tsm_er
     return TSM_OK;
 }
 
-int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_backup(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_generations g = {.fs = &tsm_fs_posix,
                                 .dir = c->operands[0],
@@ -58,7 +58,6 @@ int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err)
                                 .unpin = tsm_cluster_unpin_generation,
                                 .ctx = c};
     bool plain = !tsm_keep_is_set(&c->keep);
-    (void)status;
     if (c->group)
         return tsm_err_set(err, TSM_EUSAGE, "--group is for restore: back one group up with -d");
     if (!*g.dir)

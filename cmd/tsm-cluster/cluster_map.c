@@ -19,16 +19,10 @@
 
 int tsm_cluster_get_map(const void *c, struct tsm_meta *m, struct tsm_err *err)
 {
-    struct tsm_buf out = {0};
-    *m = (struct tsm_meta){0};
-    int rc = tsm_cluster_ask(c, "/cluster/meta?consistency=strong", NULL, "", MAP_TIMEOUT, &out,
-                             err);
-    if (rc == TSM_OK)
-        rc = tsm_meta_decode(out.data, out.len, m, err);
+    int rc = tsm_cluster_get_catalog(c, TSM_CLUSTER_CATALOG, MAP_TIMEOUT, m, err);
     if (rc == TSM_OK && !m->map.version)
         rc = tsm_err_set(err, TSM_ENOTFOUND,
                          "there is no map: the nodes have to be started with --map");
-    tsm_buf_release(&out);
     if (rc != TSM_OK)
         tsm_meta_release(m);
     return rc;
@@ -45,10 +39,9 @@ int tsm_cluster_edit_map(const void *c, const struct tsm_map_edit *e, struct tsm
 
 /* ---- groups ---------------------------------------------------------------------------------- */
 
-int tsm_cluster_groups(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_groups(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_meta m;
-    (void)status;
     int rc = tsm_cluster_get_map(c, &m, err);
     if (rc != TSM_OK)
         return rc;
@@ -164,7 +157,7 @@ static int tell_groups(const struct tsm_cluster *c, struct tsm_err *err)
     return rc;
 }
 
-int tsm_cluster_place(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_place(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_meta m;
     struct tsm_str measurement;
@@ -173,7 +166,6 @@ int tsm_cluster_place(struct tsm_cluster *c, int *status, struct tsm_err *err)
                              .measurements = {&measurement, 1, 1},
                              .tag = tsm_str_of(c->by),
                              .slots = {slots, c->by ? TSM_SLOTS : 1, TSM_SLOTS}};
-    (void)status;
     if ((c->noperands == 1) != (c->by != NULL))
         return tsm_err_set(err, TSM_EUSAGE, "'place' takes a group or --by");
     int rc = tsm_cluster_get_map(c, &m, err);
@@ -259,11 +251,10 @@ static int check_heir(const struct tsm_group_map *map, const struct tsm_group_en
                        heir->number, why, g->number);
 }
 
-int tsm_cluster_forget(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_forget(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_meta m;
     const struct tsm_group_entry *g, *heir = NULL;
-    (void)status;
     int rc = tsm_cluster_get_map(c, &m, err);
     if (rc != TSM_OK)
         return rc;

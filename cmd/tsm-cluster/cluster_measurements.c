@@ -170,7 +170,7 @@ static bool list_group(const struct tsm_cluster *c, const struct tsm_meta *m, ui
     return l.answered;
 }
 
-int tsm_cluster_measurements(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_measurements(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_meta m;
     bool json = strcmp(c->format, "json") == 0;
@@ -181,7 +181,7 @@ int tsm_cluster_measurements(struct tsm_cluster *c, int *status, struct tsm_err 
         printf("%-6s %5s %14s %10s  %s\n", "GROUP", "PARTS", "BYTES", "UNFLUSHED", "MEASUREMENT");
     for (size_t i = 0; i < m.map.ngroups; i++)
         if (!list_group(c, &m, m.map.groups[i].number, json))
-            *status = TSM_EXIT_REJECTED;
+            c->status = TSM_EXIT_REJECTED;
     tsm_meta_release(&m);
     return TSM_OK;
 }

@@ -70,12 +70,11 @@ static int parse_group(const struct tsm_meta *m, const char *text, uint64_t *gro
     return tsm_err_set(err, TSM_EUSAGE, "there is no group '%s'", text);
 }
 
-int tsm_cluster_move(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_move(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_meta meta;
     struct tsm_str database, measurement;
     struct tsm_move_options o = begin(c);
-    (void)status;
     int rc = tsm_move_get_map(&o, &meta, err);
     if (rc != TSM_OK)
         return rc;
@@ -95,12 +94,11 @@ int tsm_cluster_move(struct tsm_cluster *c, int *status, struct tsm_err *err)
     return rc;
 }
 
-int tsm_cluster_drain(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_drain(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_meta meta;
     struct tsm_move_options o = begin(c);
     struct tsm_map_edit cancel = {.kind = TSM_MAP_DRAIN};
-    (void)status;
     if (c->parts)
         return tsm_err_set(err, TSM_EUSAGE, "'drain' moves all parts: it takes no --parts");
     int rc = tsm_move_get_map(&o, &meta, err);

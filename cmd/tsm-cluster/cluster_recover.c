@@ -40,11 +40,10 @@ static void tell(const struct tsm_cluster *c, struct tsm_recovery *r)
                         r->group.after);
 }
 
-int tsm_cluster_recover(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_recover(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_recovery r;
     char holder[64];
-    (void)status;
     if (c->common.host)
         return tsm_err_set(err, TSM_EUSAGE,
                            "recover works on the directory of a stopped daemon: use -d");

@@ -125,13 +125,13 @@ static void scrub_other_groups(struct scrub *s, uint64_t own)
     tsm_meta_release(&m);
 }
 
-int tsm_cluster_scrub(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_scrub(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct scrub s = {.c = c, .began = tsm_monotonic()};
     uint64_t own;
     int rc = scrub_group(&s, &own, err);
     if (rc == TSM_OK && c->common.host)
         scrub_other_groups(&s, own);
-    *status = s.status;
+    c->status = s.status;
     return rc;
 }

@@ -201,7 +201,7 @@ static void print_table(const json_t *status)
         printf("the cluster: %s\n", tsm_cluster_text(status, "state"));
 }
 
-int tsm_cluster_status(struct tsm_cluster *c, int *exit_status, struct tsm_err *err)
+int tsm_cluster_status(struct tsm_cluster *c, struct tsm_err *err)
 {
     json_t *status;
     int rc = tsm_cluster_look_at_all(c, &status, err);
@@ -209,9 +209,9 @@ int tsm_cluster_status(struct tsm_cluster *c, int *exit_status, struct tsm_err *
         return rc == TSM_EBUSY || rc == TSM_EUNKNOWN ? TSM_EIO
                                                      : rc; /* it has failed: nobody answers */
     const char *state = tsm_cluster_text(status, "state");
-    *exit_status = strcmp(state, "healthy") == 0    ? TSM_EXIT_OK
-                   : strcmp(state, "degraded") == 0 ? TSM_EXIT_REJECTED
-                                                    : TSM_EXIT_LATER;
+    c->status = strcmp(state, "healthy") == 0    ? TSM_EXIT_OK
+                : strcmp(state, "degraded") == 0 ? TSM_EXIT_REJECTED
+                                                 : TSM_EXIT_LATER;
     if (strcmp(c->format, "json") == 0) {
         json_dumpf(status, stdout, JSON_COMPACT);
         putchar('\n');

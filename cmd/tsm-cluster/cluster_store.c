@@ -5,11 +5,10 @@
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"
 
-int tsm_cluster_store(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_store(struct tsm_cluster *c, struct tsm_err *err)
 {
     const char *verb = c->operands[0], *url = c->operands[1];
     bool add = strcmp(verb, "add") == 0;
-    (void)status;
     if (!add && strcmp(verb, "remove") != 0)
         return tsm_err_set(err, TSM_EUSAGE, "store '%s': is neither add nor remove", verb);
     int rc = c->dry_run

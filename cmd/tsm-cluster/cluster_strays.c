@@ -130,7 +130,7 @@ static int visit_groups(struct tsm_cluster *c, struct run *r, struct tsm_err *er
     return rc;
 }
 
-int tsm_cluster_strays(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_strays(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct run r = {.c = c};
     while (c->noperands && r.action < ACTIONS && strcmp(c->operands[0], verbs[r.action]) != 0)
@@ -143,6 +143,6 @@ int tsm_cluster_strays(struct tsm_cluster *c, int *status, struct tsm_err *err)
         r.repeats--;
     if (rc == TSM_OK && !r.found && !r.status && r.action != EXPORT && !wants_json(&r))
         tsm_cluster_say(c, "there are no strays");
-    *status = r.status;
+    c->status = r.status;
     return rc;
 }

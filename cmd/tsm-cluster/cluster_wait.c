@@ -10,10 +10,9 @@
 #define WAIT_TIMEOUT (20 * TSM_SEC)
 #define REQUEST_TIMEOUT (5 * TSM_SEC)
 
-static int get(const struct tsm_cluster *c, const char *path, struct tsm_buf *out,
-               struct tsm_err *err)
+static int get(const struct tsm_cluster *c, const char *path, struct tsm_err *err)
 {
-    return tsm_cluster_ask(c, path, NULL, "", REQUEST_TIMEOUT, out, err);
+    return tsm_cluster_ask(c, path, NULL, "", REQUEST_TIMEOUT, NULL, err);
 }
 
 static int check_groups(const struct tsm_cluster *c, const struct tsm_group_map *map,
@@ -38,15 +37,11 @@ static int check_groups(const struct tsm_cluster *c, const struct tsm_group_map 
 /* The path asks for strong consistency, so a response also shows that the server has caught up. */
 static int check_map(const struct tsm_cluster *c, const char *path, struct tsm_err *err)
 {
-    struct tsm_buf out = {0};
-    struct tsm_meta m = {0};
-    int rc = get(c, path, &out, err);
-    if (rc == TSM_OK)
-        rc = tsm_meta_decode(out.data, out.len, &m, err);
+    struct tsm_meta m;
+    int rc = tsm_cluster_get_catalog(c, path, REQUEST_TIMEOUT, &m, err);
     if (rc == TSM_OK)
         rc = check_groups(c, &m.map, err);
     tsm_meta_release(&m);
-    tsm_buf_release(&out);
     return rc;
 }
 
@@ -82,20 +77,20 @@ static int check_node(const struct tsm_cluster *c, const json_t *status, struct 
         return tsm_err_set(err, TSM_EBUSY, "%zu of %" PRIu64 " voters answer", voters, c->voters);
     if (json_object_get(status, "pending"))
         return tsm_err_set(err, TSM_EBUSY, "%s", tsm_cluster_text(status, "pending"));
-    int rc = get(c, "/cluster/status?ready=true", NULL, err);
+    int rc = get(c, "/cluster/status?ready=true", err);
     if (rc == TSM_OK && self && !is_ready(self))
         rc = not_ready(self, err);
-    return rc == TSM_OK ? check_map(c, "/cluster/meta?consistency=strong", err) : rc;
+    return rc == TSM_OK ? check_map(c, TSM_CLUSTER_CATALOG, err) : rc;
 }
 
 static int check_proxy(const struct tsm_cluster *c, struct tsm_err *err)
 {
     if (c->voters && !c->groups)
         return tsm_err_set(err, TSM_EUSAGE, "for a proxy, --voters needs --groups");
-    int rc = get(c, "/health", NULL, err);
+    int rc = get(c, "/health", err);
     if (rc != TSM_OK || (rc = check_map(c, "/proxy/map?consistency=strong", err)) != TSM_ENOTFOUND)
         return rc;
-    rc = get(c, "/query?q=SHOW+DATABASES&consistency=strong", NULL, err); /* renews its map */
+    rc = get(c, "/query?q=SHOW+DATABASES&consistency=strong", err); /* renews its map */
     if (rc == TSM_OK && c->groups)
         tsm_cluster_say(c, "the groups were not counted: this proxy is too old to show its map");
     return rc;
@@ -108,19 +103,18 @@ static int check(const struct tsm_cluster *c, struct tsm_err *err)
     int rc = tsm_cluster_look(c, &status, err);
     if (rc == TSM_OK)
         rc = check_node(c, status, err);
-    else if (rc == TSM_ENOTFOUND && get(c, "/proxy/status", NULL, &no_proxy) != TSM_ENOTFOUND)
+    else if (rc == TSM_ENOTFOUND && get(c, "/proxy/status", &no_proxy) != TSM_ENOTFOUND)
         rc = check_proxy(c, err);
     json_decref(status);
     return rc;
 }
 
 /* A refused login is tried again, too: a new node gets the users with the map. */
-int tsm_cluster_wait(struct tsm_cluster *c, int *status, struct tsm_err *err)
+int tsm_cluster_wait(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_backoff backoff = {.pause = 10 * TSM_MSEC, .longest = 100 * TSM_MSEC};
     int64_t began = tsm_monotonic(), timeout = c->timeout ? c->timeout : WAIT_TIMEOUT;
     int rc;
-    (void)status;
     while ((rc = check(c, err)) != TSM_OK && rc != TSM_EUSAGE)
         if (tsm_monotonic() - began >= timeout || !tsm_backoff_wait(&backoff, 0))
             return tsm_err_wrap(err, TSM_EBUSY, "not ready in time");

@@ -114,19 +114,18 @@ static const struct tsm_program program = {
     .common = &cluster.common,
 };
 
-static int restore(struct tsm_cluster *c, int *status, struct tsm_err *err)
+static int restore(struct tsm_cluster *c, struct tsm_err *err)
 {
     if (c->noperands == 3)
-        return tsm_cluster_restore_database(c, status, err);
-    return tsm_cluster_backup_is(&tsm_fs_posix, c->operands[0])
-               ? tsm_cluster_restore_whole(c, err)
-               : tsm_cluster_restore(c, status, err);
+        return tsm_cluster_restore_database(c, err);
+    return tsm_cluster_backup_is(&tsm_fs_posix, c->operands[0]) ? tsm_cluster_restore_whole(c, err)
+                                                                : tsm_cluster_restore(c, err);
 }
 
 static const struct command {
     const char *name;
     int operands, most; /* most 0: as many as operands */
-    int (*run)(struct tsm_cluster *c, int *status, struct tsm_err *err);
+    int (*run)(struct tsm_cluster *c, struct tsm_err *err);
 } commands[] = {
     {"status", 0, 0, tsm_cluster_status},
     {"wait", 0, 0, tsm_cluster_wait},
@@ -191,7 +190,7 @@ static void guard_terminal(void)
 int main(int argc, char **argv)
 {
     tsm_program_start();
-    int first = tsm_options_parse(&program, argc, argv), status = TSM_EXIT_OK;
+    int first = tsm_options_parse(&program, argc, argv);
     guard_terminal();
     const struct command *command = first < argc ? find_command(argv[first++]) : &commands[0];
     struct tsm_err err = {0};
@@ -211,11 +210,11 @@ int main(int argc, char **argv)
     cluster.operands = argv + first;
     int rc = spread_login(&cluster.common, &err);
     if (rc == TSM_OK)
-        rc = command->run(&cluster, &status, &err);
+        rc = command->run(&cluster, &err);
     if (rc == TSM_OK && (fflush(stdout) != 0 || ferror(stdout)))
         rc = tsm_err_set(&err, TSM_EIO, "cannot write to stdout");
     if (rc == TSM_OK)
-        return status;
+        return cluster.status;
     tsm_complain(&program, "%s", err.msg);
     return tsm_exit_status(rc);
 }

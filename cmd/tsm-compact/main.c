@@ -91,12 +91,6 @@ static const struct tsm_program program = {
     .common = &compact.common,
 };
 
-static void check_options(void)
-{
-    if (compact.plan && compact.run)
-        tsm_usage(&program, "options --plan and --run exclude each other");
-}
-
 static void explain_group(void)
 {
     static const char *const theirs[] = {"jobs", "memory", "reserve"};
@@ -111,7 +105,8 @@ int main(int argc, char **argv)
     int first = tsm_options_parse(&program, argc, argv);
     if (first < argc)
         tsm_usage(&program, "unexpected operand '%s'", argv[first]);
-    check_options();
+    if (compact.plan && compact.run)
+        tsm_usage(&program, "options --plan and --run exclude each other");
     compact.common.data = tsm_foreign_follow(&program, compact.common.data);
     if (!compact.common.quiet)
         tsm_warn_env_filters(&program, &compact.common.data, 1);

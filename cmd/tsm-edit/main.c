@@ -234,8 +234,7 @@ static int run(const struct tsm_fs *fs, struct tsm_edit_result *result, struct t
         settings.memory = directory.memory / 2;
         rc = is_undo() ? tsm_edit_undo(&store, &settings, result, err)
                        : tsm_edit_run(&store, &request, &settings, result, err);
-        int closed = store.close(store.ctx, rc == TSM_OK ? err : NULL);
-        rc = rc == TSM_OK ? closed : rc;
+        store.close(store.ctx);
     }
     tsm_client_free(client);
     return rc;

@@ -87,12 +87,6 @@ static bool is_kept(const char *name, bool is_log)
                         tsm_file_name_parse(tsm_str_of(name), ".tombstone", &parsed);
 }
 
-static bool has_suffix(const char *name, const char *suffix)
-{
-    const char *dot = strrchr(name, '.');
-    return dot && strcmp(dot, suffix) == 0;
-}
-
 static int copy_file(struct tsm_influx_engine *e, const char *path, const char *folder,
                      const char *name, struct tsm_err *err)
 {
@@ -122,13 +116,13 @@ static int take_folder(struct tsm_influx_engine *e, const char *folder, bool is_
         struct tsm_fs_stat st = {0};
         int failed = is_kept(name, is_log) ? fs->stat(fs->ctx, path, &st) : 0;
         bool take = is_kept(name, is_log) && (st.size || !is_log);
-        *points += take && !has_suffix(name, ".tombstone");
+        *points += take && !tsm_has_suffix(name, ".tombstone");
         if (failed)
             rc = tsm_err_sys(err, -failed, "open %s", path);
-        else if (known && has_suffix(name, ".bad"))
+        else if (known && tsm_has_suffix(name, ".bad"))
             rc = tsm_verify_report(e->v, TSM_FINDING_NOTE, err,
                                    "%s: left out: it was set aside as damaged", path);
-        else if (known && take && !has_suffix(name, ".tombstone")) /* verified with its file */
+        else if (known && take && !tsm_has_suffix(name, ".tombstone")) /* verified with its file */
             rc = tsm_verify_path(e->v, path, err);
         if (rc == TSM_OK && take && target) {
             rc = made ? TSM_OK : tsm_data_make_shard(fs, target, err);

@@ -109,8 +109,7 @@ int tsm_inspect_settle(struct tsm_inspect *in, const char *operand, struct tsm_e
         return rc;
     if (!in->skip_corrupt)
         return tsm_err_set(err, rc, "%s", cause.msg);
-    in->skipped++;
-    tsm_complain(in->program, "left out: %s", cause.msg);
+    report_damage(in, cause.msg);
     return TSM_OK;
 }
 
@@ -171,21 +170,16 @@ struct tsm_sink *tsm_inspect_open_sink(struct tsm_inspect *in, const char *forma
     return s;
 }
 
-int tsm_inspect_close_sink(struct tsm_inspect *in, struct tsm_sink *s, const char *format, int code,
+int tsm_inspect_close_sink(struct tsm_inspect *in, struct tsm_sink *s, int code,
                            struct tsm_err *err)
 {
-    const char *name = in->format ? in->format : format;
-    bool json = strcmp(name, "json") == 0;
-    if (code != TSM_OK) {
-        if (json)
-            tsm_list_json_free(s);
-        else
-            tsm_result_writer_free(s);
+    if (in->format && strcmp(in->format, "json") == 0) {
+        code = code == TSM_OK ? tsm_list_json_finish(s, err) : code;
+        tsm_free(s);
         return code;
     }
-    if (json)
-        return tsm_list_json_finish(s, err);
-    code = tsm_sink_statement_end(s, NULL, err);
+    if (code == TSM_OK)
+        code = tsm_sink_statement_end(s, NULL, err);
     if (code == TSM_OK)
         return tsm_result_writer_finish(s, err);
     tsm_result_writer_free(s);

@@ -82,10 +82,10 @@ int tsm_inspect_refuse_mixture(const struct tsm_inspect *in, const struct tsm_so
                                struct tsm_err *err);
 /* Prints comments with the database and the policy. `influx -import` reads them. */
 void tsm_inspect_add_header(struct tsm_inspect *in, const struct tsm_shard_source *s, bool first);
-/* A sink in the format of -f, or else in `format`. tsm_inspect_close_sink() ends it; with a code
- * other than TSM_OK it only frees it. */
+/* A sink in the format of -f, or else in `format`, which is not JSON. tsm_inspect_close_sink() ends
+ * it; with a code other than TSM_OK it only frees it. */
 struct tsm_sink *tsm_inspect_open_sink(struct tsm_inspect *in, const char *format);
-int tsm_inspect_close_sink(struct tsm_inspect *in, struct tsm_sink *s, const char *format, int code,
+int tsm_inspect_close_sink(struct tsm_inspect *in, struct tsm_sink *s, int code,
                            struct tsm_err *err);
 /* "tsm-inspect: …" on stderr unless -q. */
 void tsm_inspect_say(const struct tsm_inspect *in, const char *fmt, ...)

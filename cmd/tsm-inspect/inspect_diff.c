@@ -40,7 +40,6 @@ static void close_shards(struct opened *o)
     for (size_t i = 0; i < o->n; i++)
         tsm_shard_close(o->shards[i]);
     tsm_free(o->shards);
-    *o = (struct opened){0};
 }
 
 static int open_shards(struct tsm_inspect *in, const struct tsm_sources *s,

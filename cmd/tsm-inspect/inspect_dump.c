@@ -36,11 +36,12 @@
 
 /* ---- TSM files ------------------------------------------------------------------------------- */
 
-static void add_key(struct tsm_rowset *rows, const struct tsm_reader *r, size_t key)
+static void add_key_and_type(struct tsm_rowset *rows, const struct tsm_reader *r, size_t key)
 {
     struct tsm_key_room room = {0};
     tsm_rowset_text(rows, tsm_reader_key_in(r, key, &room));
     tsm_key_room_release(&room);
+    tsm_rowset_text(rows, tsm_str_of(tsm_type_name(tsm_reader_type(r, key))));
 }
 
 /* A block's CRC and header. */
@@ -51,28 +52,22 @@ static int look_at_block(const struct tsm_reader *r, const struct tsm_entry *e,
     size_t len;
     struct tsm_buf room = {0};
     int c = tsm_reader_load(r, e, NULL, &room, &p, &len, err);
-    if (c != TSM_OK) {
-        tsm_buf_release(&room);
-        return c;
-    }
-    c = tsm_block_info(p, len, info, err);
+    if (c == TSM_OK && (c = tsm_block_info(p, len, info, err)) != TSM_OK)
+        tsm_err_wrap(err, c, "%s: offset %" PRIu64 ": block", r->path, e->offset);
     tsm_buf_release(&room);
-    return c == TSM_OK ? c
-                       : tsm_err_wrap(err, c, "%s: offset %llu: block", r->path,
-                                      (unsigned long long)e->offset);
+    return c;
 }
 
 static int dump_block(struct tsm_rowset *rows, const struct tsm_reader *r, size_t key,
                       const struct tsm_entry *e, const struct tsm_block_info *info,
                       struct tsm_err *err)
 {
-    add_key(rows, r, key);
-    tsm_rowset_text(rows, tsm_str_of(tsm_type_name(tsm_reader_type(r, key))));
+    add_key_and_type(rows, r, key);
     tsm_rowset_int(rows, (int64_t)e->offset);
     tsm_rowset_int(rows, e->size);
     tsm_rowset_int(rows, (int64_t)info->n);
-    tsm_rowset_time(rows, e->tmin);
-    tsm_rowset_time(rows, e->tmax);
+    tsm_rowset_int(rows, e->tmin);
+    tsm_rowset_int(rows, e->tmax);
     tsm_rowset_text(rows, tsm_str_of(info->time_encoding));
     tsm_rowset_int(rows, (int64_t)info->time_bytes);
     tsm_rowset_text(rows, tsm_str_of(info->value_encoding));
@@ -100,12 +95,11 @@ static int dump_key(struct tsm_dump *d, struct tsm_rowset *rows, const struct ts
     }
     if (d->in->blocks)
         return TSM_OK;
-    add_key(rows, r, key);
-    tsm_rowset_text(rows, tsm_str_of(tsm_type_name(tsm_reader_type(r, key))));
+    add_key_and_type(rows, r, key);
     tsm_rowset_int(rows, (int64_t)n);
     tsm_rowset_int(rows, values);
-    tsm_rowset_time(rows, tsm_reader_entry(r, key, 0).tmin);
-    tsm_rowset_time(rows, tsm_reader_entry(r, key, n - 1).tmax);
+    tsm_rowset_int(rows, tsm_reader_entry(r, key, 0).tmin);
+    tsm_rowset_int(rows, tsm_reader_entry(r, key, n - 1).tmax);
     tsm_rowset_int(rows, bytes);
     return tsm_rowset_next(rows, err);
 }
@@ -152,10 +146,9 @@ static int dump_summaries(struct tsm_rowset *rows, const struct tsm_reader *r, s
         struct tsm_summary s;
         if (!tsm_reader_summary(r, key, i, &s))
             continue;
-        add_key(rows, r, key);
-        tsm_rowset_text(rows, tsm_str_of(tsm_type_name(type)));
-        tsm_rowset_time(rows, e.tmin);
-        tsm_rowset_time(rows, e.tmax);
+        add_key_and_type(rows, r, key);
+        tsm_rowset_int(rows, e.tmin);
+        tsm_rowset_int(rows, e.tmax);
         tsm_rowset_int(rows, (int64_t)s.n);
         for (int k = 0; type == TSM_STRING && k < CELLS; k++)
             tsm_rowset_text(rows, tsm_str("", 0));
@@ -262,8 +255,8 @@ static int dump_tombstone(struct tsm_dump *d, const char *path, struct tsm_err *
     c = tsm_rowset_begin(&rows, d->sink, tsm_str_of(path), d->several, TOMBSTONE_COLUMNS, err);
     for (size_t i = 0; i < t.n && c == TSM_OK; i++) {
         tsm_rowset_text(&rows, t.items[i].key);
-        tsm_rowset_time(&rows, t.items[i].tmin);
-        tsm_rowset_time(&rows, t.items[i].tmax);
+        tsm_rowset_int(&rows, t.items[i].tmin);
+        tsm_rowset_int(&rows, t.items[i].tmax);
         c = tsm_rowset_next(&rows, err);
     }
     c = tsm_rowset_end(&rows, c, err);
@@ -291,8 +284,8 @@ static int meta_row(struct tsm_rowset *rows, const struct tsm_database *db, cons
     add_duration(rows, rp->shard_group_duration);
     tsm_rowset_int(rows, g ? (int64_t)g->id : 0);
     tsm_rowset_int(rows, (int64_t)shard);
-    tsm_rowset_time(rows, g ? g->start : 0);
-    tsm_rowset_time(rows, g ? g->end : 0);
+    tsm_rowset_int(rows, g ? g->start : 0);
+    tsm_rowset_int(rows, g ? g->end : 0);
     tsm_rowset_int(rows, g && g->deleted_at);
     return tsm_rowset_next(rows, err);
 }
@@ -384,7 +377,7 @@ int tsm_inspect_dump(struct tsm_inspect *in, int *status, struct tsm_err *err)
     d.several = s.n != 1 || s.items[0].nfiles != 1;
     for (size_t i = 0; i < s.n && c == TSM_OK; i++)
         c = dump_source(&d, &s.items[i], err);
-    c = tsm_inspect_close_sink(in, d.sink, format, c, err);
+    c = tsm_inspect_close_sink(in, d.sink, c, err);
     tsm_sources_release(&s);
     if (c == TSM_OK && in->common.summary)
         fprintf(stderr, "{\"files\":%llu,\"left_out\":%llu}\n", (unsigned long long)d.files,

@@ -25,8 +25,8 @@ static int log_row(struct log_dump *l, struct tsm_str key, const char *entry, co
     tsm_rowset_text(&l->rows, tsm_str_of(entry));
     tsm_rowset_text(&l->rows, tsm_str_of(type));
     tsm_rowset_int(&l->rows, (int64_t)n);
-    tsm_rowset_time(&l->rows, first);
-    tsm_rowset_time(&l->rows, last);
+    tsm_rowset_int(&l->rows, first);
+    tsm_rowset_int(&l->rows, last);
     return tsm_rowset_next(&l->rows, err);
 }
 

@@ -143,7 +143,7 @@ int tsm_inspect_repair(struct tsm_inspect *in, int *status, struct tsm_err *err)
     struct tsm_err *why = rc == TSM_OK ? err : &other;
     int ended = p.begun ? tsm_rowset_end(&p.rows, TSM_OK, why)
                         : TSM_OK; /* what was done is told in any case */
-    ended = tsm_inspect_close_sink(in, p.sink, "table", ended, why);
+    ended = tsm_inspect_close_sink(in, p.sink, ended, why);
     if (rc == TSM_OK || r.files > 0)
         say_result(in, &r);
     *status = r.lossy || (r.dry_run && r.damaged) ? TSM_EXIT_CORRUPT : TSM_EXIT_OK;

@@ -36,8 +36,8 @@ static int list_total(const struct tsm_report_view *v, struct tsm_sink *sink, st
     tsm_rowset_int(&r, (int64_t)v->summaries);
     tsm_rowset_int(&r, (int64_t)v->values);
     tsm_rowset_float(&r, ratio(v->file_bytes, v->values));
-    tsm_rowset_time(&r, v->files ? v->tmin : 0);
-    tsm_rowset_time(&r, v->files ? v->tmax : 0);
+    tsm_rowset_int(&r, v->files ? v->tmin : 0);
+    tsm_rowset_int(&r, v->files ? v->tmax : 0);
     if (c == TSM_OK)
         c = tsm_rowset_next(&r, err);
     return tsm_rowset_end(&r, c, err);
@@ -154,7 +154,7 @@ static int print_report(struct tsm_inspect *in, const struct tsm_report_view *v,
         c = list_largest(v, false, top, sink, err);
     if (c == TSM_OK)
         c = list_largest(v, true, top, sink, err);
-    return tsm_inspect_close_sink(in, sink, "table", c, err);
+    return tsm_inspect_close_sink(in, sink, c, err);
 }
 
 int tsm_inspect_report(struct tsm_inspect *in, int *status, struct tsm_err *err)

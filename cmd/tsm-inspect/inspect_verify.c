@@ -116,10 +116,8 @@ static void say_result(const struct tsm_inspect *in, const struct tsm_verify_sta
     tsm_buf_release(&b);
 }
 
-static void print_summary(const struct tsm_inspect *in, const struct tsm_verify_stats *s)
+static void print_summary(const struct tsm_verify_stats *s)
 {
-    if (!in->common.summary)
-        return;
     fprintf(stderr,
             "{\"files\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"keys\":%" PRIu64 ",\"blocks\":%" PRIu64
             ",\"values\":%" PRIu64 ",\"tombstones\":%" PRIu64 ",\"segments\":%" PRIu64
@@ -166,7 +164,8 @@ int tsm_inspect_verify(struct tsm_inspect *in, int *status, struct tsm_err *err)
         }
     }
     say_result(in, &v.stats, partial);
-    print_summary(in, &v.stats);
+    if (in->common.summary)
+        print_summary(&v.stats);
     *status = v.stats.faults       ? TSM_EXIT_CORRUPT
               : v.stats.unreadable ? TSM_EXIT_FAILED
                                    : TSM_EXIT_OK;

@@ -21,7 +21,7 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     struct list_json *j = (struct list_json *)s;
     tsm_buf_puts(&j->out->buf, j->written ? ",\n" : "{\n");
     tsm_json_string(&j->out->buf, head->name);
-    j->array = !j->single || !tsm_str_eq(head->name, tsm_str_of(j->single));
+    j->array = !tsm_str_eq(head->name, tsm_str_of(j->single));
     tsm_buf_puts(&j->out->buf, j->array ? ":[" : ":");
     j->head = head;
     j->written = true;
@@ -77,12 +77,5 @@ int tsm_list_json_finish(struct tsm_sink *s, struct tsm_err *err)
 {
     struct list_json *j = (struct list_json *)s;
     tsm_buf_puts(&j->out->buf, j->written ? "}\n" : "{}\n");
-    int r = tsm_output_check(j->out, err);
-    tsm_list_json_free(s);
-    return r;
-}
-
-void tsm_list_json_free(struct tsm_sink *s)
-{
-    tsm_free(s);
+    return tsm_output_check(j->out, err);
 }

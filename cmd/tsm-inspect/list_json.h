@@ -8,9 +8,9 @@
 #include "sys/output.h"
 #include "query/context/sink.h"
 
-/* single: the name of the list that becomes an object, or NULL. The writer borrows out. */
+/* single: the name of the list that becomes an object. The writer borrows out, and the caller
+ * frees it with tsm_free(). */
 struct tsm_sink *tsm_list_json_new(struct tsm_output *out, const char *single);
-int tsm_list_json_finish(struct tsm_sink *s, struct tsm_err *err); /* ends the document and frees */
-void tsm_list_json_free(struct tsm_sink *s);                       /* without ending it */
+int tsm_list_json_finish(struct tsm_sink *s, struct tsm_err *err); /* ends the document */
 
 #endif

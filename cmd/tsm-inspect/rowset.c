@@ -59,11 +59,6 @@ void tsm_rowset_int(struct tsm_rowset *r, int64_t v)
     ((int64_t *)r->data[r->column++])[r->n] = v;
 }
 
-void tsm_rowset_time(struct tsm_rowset *r, int64_t t)
-{
-    tsm_rowset_int(r, t);
-}
-
 void tsm_rowset_float(struct tsm_rowset *r, double v)
 {
     ((double *)r->data[r->column++])[r->n] = v;

@@ -28,9 +28,8 @@ struct tsm_rowset {
 int tsm_rowset_begin(struct tsm_rowset *r, struct tsm_sink *sink, struct tsm_str name, bool several,
                      const char *columns, struct tsm_err *err);
 void tsm_rowset_text(struct tsm_rowset *r, struct tsm_str s);
-void tsm_rowset_int(struct tsm_rowset *r, int64_t v);
+void tsm_rowset_int(struct tsm_rowset *r, int64_t v); /* also for a time */
 void tsm_rowset_float(struct tsm_rowset *r, double v);
-void tsm_rowset_time(struct tsm_rowset *r, int64_t t);
 int tsm_rowset_next(struct tsm_rowset *r, struct tsm_err *err);
 /* Sends the last rows, ends the list and frees the memory. After an error call this, too, with the
  * error's code. */

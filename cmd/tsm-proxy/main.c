@@ -121,12 +121,9 @@ static const struct tsm_option options[] = {
 };
 
 /* What a running proxy takes from its configuration when it gets SIGHUP. */
-static const char *const reloaded[] = {
-    "tls-certificate", "tls-key",           "auth",          "ping-auth",
-    "metrics-auth",    "allow-origins",     "max-body-size", "query-memory",
-    "query-timeout",   "log-queries-after", "log-requests",  "quiet",
-    "tls-min-version",
-};
+static const char reloaded[] =
+    "tls-certificate tls-key auth ping-auth metrics-auth allow-origins max-body-size query-memory "
+    "query-timeout log-queries-after log-requests quiet tls-min-version";
 
 static const struct tsm_program program = {
     .name = "tsm-proxy",
@@ -253,7 +250,6 @@ static void serve(struct tsm_api *server, int argc, char **argv)
                                   .defaults = &defaults,
                                   .size = sizeof opt,
                                   .reloaded = reloaded,
-                                  .nreloaded = sizeof reloaded / sizeof *reloaded,
                                   .fault = fault_of_options,
                                   .take = take_options,
                                   .certificate = &certificate,

@@ -276,14 +276,11 @@ static const struct tsm_option options[] = {
 _Static_assert(sizeof options / sizeof *options <= TSM_OPTIONS_MAX, "too many options");
 
 /* What a running daemon takes from its configuration when it gets SIGHUP. */
-static const char *const reloaded[] = {
-    "tls-certificate",   "tls-key",           "auth",           "ping-auth",
-    "metrics-auth",      "jwt-secret",        "allow-origins",  "max-body-size",
-    "max-row-limit",     "query-memory",      "request-memory", "query-timeout",
-    "max-select-points", "max-select-series", "jobs",           "max-select-buckets",
-    "log-queries-after", "log-requests",      "quiet",          "max-series-per-database",
-    "tls-min-version",
-};
+static const char reloaded[] =
+    "tls-certificate tls-key auth ping-auth metrics-auth jwt-secret allow-origins max-body-size "
+    "max-row-limit query-memory request-memory query-timeout max-select-points max-select-series "
+    "jobs max-select-buckets log-queries-after log-requests quiet max-series-per-database "
+    "tls-min-version";
 
 const struct tsm_program program = {
     .name = "tsm-raftd",
@@ -480,6 +477,5 @@ struct tsm_running options_for_reload(int argc, char **argv)
                                 .defaults = &defaults,
                                 .size = sizeof opt,
                                 .reloaded = reloaded,
-                                .nreloaded = sizeof reloaded / sizeof *reloaded,
                                 .fault = fault_of_change};
 }

@@ -1,8 +1,6 @@
 /* cli/asker.c: asks, and collects names. */
 #include "cli/asker.h"
 
-#include <ctype.h>
-
 #include "base/alloc.h"
 #include "base/time.h"
 #include "net/client/remote_query.h"
@@ -19,10 +17,7 @@ int tsm_ask(struct tsm_asker *a, struct tsm_str text, bool needs_tags, struct ts
         .damage = a->options.damage,
         .settings = a->settings,
     };
-    size_t blanks = 0;
-    while (blanks < text.n && isspace((unsigned char)text.p[blanks]))
-        blanks++;
-    if (blanks == text.n) /* a server would miss the query */
+    if (!tsm_str_trim(text).n) /* a server would miss the query */
         q.text = TSM_STR(";");
     a->options.now = tsm_now();
     return a->client ? tsm_remote_query_run(a->client, &q, sink, rows, err)
@@ -73,14 +68,22 @@ int tsm_ask_columns(struct tsm_asker *a, const char *query, size_t column, size_
                         err);
 }
 
+int tsm_ask_has(struct tsm_asker *a, const char *query, struct tsm_str name, bool *has,
+                struct tsm_err *err)
+{
+    struct tsm_names names;
+    int rc = tsm_ask_names(a, query, 0, &names, err);
+    *has = false;
+    for (size_t i = 0; i < names.n; i++)
+        *has |= tsm_str_eq(tsm_str_of(names.names[i]), name);
+    tsm_names_release(&names);
+    return rc;
+}
+
 static bool lacks(struct tsm_asker *a, const char *query, struct tsm_str name)
 {
-    struct tsm_names names = {0};
-    bool absent = name.n && tsm_ask_names(a, query, 0, &names, &(struct tsm_err){0}) == TSM_OK;
-    for (size_t i = 0; i < names.n && absent; i++)
-        absent = !tsm_str_eq(tsm_str_of(names.names[i]), name);
-    tsm_names_release(&names);
-    return absent;
+    bool has;
+    return name.n && tsm_ask_has(a, query, name, &has, &(struct tsm_err){0}) == TSM_OK && !has;
 }
 
 bool tsm_ask_is_missing(struct tsm_asker *a, struct tsm_str rp)

@@ -30,6 +30,9 @@ int tsm_ask_names(struct tsm_asker *a, const char *query, size_t column, struct 
 int tsm_ask_columns(struct tsm_asker *a, const char *query, size_t column, size_t count,
                     struct tsm_names *names, struct tsm_err *err);
 
+/* Whether the first column of an answer has the name. */
+int tsm_ask_has(struct tsm_asker *a, const char *query, struct tsm_str name, bool *has,
+                struct tsm_err *err);
 /* After a failure: whether the asker's database, or this policy of it, is known not to exist. */
 bool tsm_ask_is_missing(struct tsm_asker *a, struct tsm_str rp);
 

@@ -13,14 +13,6 @@
 #include "store/disk/sweep.h"
 #include "base/banned.h"
 
-static int plan_shard(struct tsm_compact *c, const struct tsm_shard_source *source,
-                      const struct tsm_plan_options *opt, const struct tsm_damage *damage,
-                      struct tsm_compactions *plan, struct tsm_err *err)
-{
-    return tsm_compaction_plan(c->fs, source->path, source->db, source->rp, source->id, opt, damage,
-                               plan, err);
-}
-
 static struct tsm_plan_options plan_options(const struct tsm_compact *c)
 {
     return (struct tsm_plan_options){.now = tsm_now(),
@@ -65,7 +57,8 @@ static int print_shard(struct tsm_compact *c, const struct tsm_shard_source *sou
 {
     struct tsm_compactions plan;
     struct tsm_plan_options opt = plan_options(c);
-    int rc = plan_shard(c, source, &opt, &c->damage, &plan, err);
+    int rc = tsm_compaction_plan(c->fs, source->path, source->db, source->rp, source->id, &opt,
+                                 &c->damage, &plan, err);
     for (size_t i = 0; i < plan.n && rc == TSM_OK; i++)
         rc = print_item(c, &plan.items[i], err);
     tsm_compactions_release(&plan);
@@ -104,11 +97,6 @@ static void note_failure(void *ctx, int code, const struct tsm_err *err)
     tsm_compact_note(s->c, text, code, err);
 }
 
-static bool is_over(void *ctx)
-{
-    return tsm_compact_is_over(((struct tsm_compact_shard *)ctx)->c);
-}
-
 static int compact_shard(struct tsm_compact_shard *s, struct tsm_err *err)
 {
     struct tsm_compaction_all all = {
@@ -121,7 +109,7 @@ static int compact_shard(struct tsm_compact_shard *s, struct tsm_err *err)
         .damage = &s->c->damage,
         .execute = execute,
         .failed = note_failure,
-        .stop = is_over,
+        .stop = s->run.stop,
         .ctx = s,
     };
     return tsm_compaction_run_all(&all, err);

@@ -37,7 +37,6 @@ static int connect_daemon(struct tsm_compact *c, int64_t timeout, struct tsm_err
 {
     struct tsm_client_options opt = {.stop = c->stop, .timeout = timeout};
     tsm_client_free(c->group);
-    c->group = NULL;
     return tsm_server_client(&c->common, &opt, &c->group, err);
 }
 

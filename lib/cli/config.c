@@ -27,35 +27,16 @@ struct reader {
     bool any; /* an option was named */
 };
 
-static bool is_among(const char *const *names, size_t n, const char *name)
-{
-    for (size_t i = 0; i < n; i++)
-        if (strcmp(names[i], name) == 0)
-            return true;
-    return false;
-}
-
 /* Options that one file may set for all programs although not every program has them. */
-static bool is_shared(const char *key)
-{
-    static const char *const names[] = {"data",   "database", "rp",      "host",  "format", "jobs",
-                                        "memory", "dry-run",  "summary", "quiet", "verbose"};
-    return is_among(names, sizeof names / sizeof *names, key);
-}
+static const char shared[] =
+    "data database rp host format jobs memory dry-run summary quiet verbose";
 
 /* Programs, which may have sections of their own. */
-static bool is_program(const char *key)
-{
-    static const char *const names[] = {"tsm-compact", "tsm-ingest", "tsm-inspect",
-                                        "tsm-query",   "tsm-raftd",  "tsm-cluster",
-                                        "tsm-ship",    "tsm-proxy",  "tsm-edit"};
-    return is_among(names, sizeof names / sizeof *names, key);
-}
+static const char programs[] = "tsm-compact tsm-ingest tsm-inspect tsm-query tsm-raftd tsm-cluster "
+                               "tsm-ship tsm-proxy tsm-edit";
 
-static int fault(const struct reader *r, const yaml_node_t *at, struct tsm_err *err,
-                 const char *fmt, ...) __attribute__((format(printf, 4, 5)));
-static int fault(const struct reader *r, const yaml_node_t *at, struct tsm_err *err,
-                 const char *fmt, ...)
+__attribute__((format(printf, 4, 5))) static int
+fault(const struct reader *r, const yaml_node_t *at, struct tsm_err *err, const char *fmt, ...)
 {
     char text[256];
     va_list ap;
@@ -73,9 +54,8 @@ static const char *text_of(const yaml_node_t *node)
 /* What YAML takes for no value at all: nothing, ~ or null, without quotes. */
 static bool is_null(const yaml_node_t *value)
 {
-    static const char *const nulls[] = {"", "~", "null", "Null", "NULL"};
     return value->type == YAML_SCALAR_NODE && value->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
-           is_among(nulls, sizeof nulls / sizeof *nulls, text_of(value));
+           (!*text_of(value) || tsm_is_word("~ null Null NULL", text_of(value)));
 }
 
 /* 0x1f, 0o17 or 0b11. */
@@ -165,7 +145,7 @@ static int set_pair(struct reader *r, const yaml_node_t *key, const yaml_node_t 
 {
     const char *name = text_of(key);
     const struct tsm_option *o = strcmp(name, "config") ? tsm_option_find(r->p, name) : NULL;
-    if (!o && top && is_shared(name))
+    if (!o && top && tsm_is_word(shared, name))
         return TSM_OK;
     if (!o) {
         struct tsm_buf hint = {0};
@@ -213,7 +193,7 @@ static int read_mapping(struct reader *r, const yaml_node_t *map, bool top, stru
          i < map->data.mapping.pairs.top && !c; i++) {
         const yaml_node_t *key = yaml_document_get_node(&r->doc, i->key);
         const yaml_node_t *value = yaml_document_get_node(&r->doc, i->value);
-        if (!top || !is_program(text_of(key)))
+        if (!top || !tsm_is_word(programs, text_of(key)))
             c = set_pair(r, key, value, top, err);
         else if (is_null(value)) /* as when its options are comments */
             continue;

@@ -5,18 +5,12 @@
 
 #include "base/alloc.h"
 #include "base/num.h"
+#include "cli/option_value.h"
 #include "meta/meta_db.h"
 #include "store/read/sources.h"
 #include "base/banned.h"
 
-static bool selects(const struct tsm_option *o)
-{
-    static const char *const names[] = {"database", "rp", "shard", "start", "end"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (strcmp(o->name, names[i]) == 0)
-            return true;
-    return false;
-}
+static const char selecting[] = "database rp shard start end";
 
 /* The text of a variable that has given the option its value; else NULL. */
 static const char *given_by(const struct tsm_option *o, const char *variable)
@@ -44,7 +38,7 @@ static bool may_have_others(const char *operand, const char *database)
 void tsm_warn_env_filters(const struct tsm_program *p, const char *const *operands, size_t n)
 {
     for (const struct tsm_option *o = p->options; o < p->options + p->noptions; o++) {
-        if (!selects(o))
+        if (!tsm_is_word(selecting, o->name))
             continue;
         char *own = tsm_option_variable(p, o->name);
         const char *shared = given_by(o, o->env), *text = given_by(o, own);

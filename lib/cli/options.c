@@ -24,7 +24,7 @@
 #include "sys/machine.h"
 #include "base/banned.h"
 
-enum { MOST_JOBS = 1024, MESSAGE_MAX = 8192 };
+enum { MESSAGE_MAX = 8192 };
 enum { TOOL_MB = 512, TOOL_LEAST_MB = 32 };
 enum { OPT_HELP = 0x1000, OPT_VERSION, OPT_TABLE, OPT_FIRST };
 
@@ -332,23 +332,19 @@ static int parse_arguments(const struct tsm_program *p, int argc, char **argv,
     return rc;
 }
 
-static int read_variable(const struct tsm_option *o, const char *name, struct tsm_err *err)
-{
-    const char *text = name ? tsm_given(getenv(name)) : NULL;
-    if (text && tsm_option_set(o, text, err) != TSM_OK)
-        return tsm_err_wrap(err, TSM_EUSAGE, "environment variable %s", name);
-    return TSM_OK;
-}
-
 /* The program's own variable wins over one that programs share. */
 static int read_environment(const struct tsm_program *p, const struct tsm_option *o,
                             struct tsm_err *err)
 {
     char *own = tsm_option_variable(p, o->name);
-    int rc = read_variable(o, tsm_given(getenv(own)) ? own : o->env, err);
-    if (tsm_given(getenv(own)))
+    const char *name = tsm_given(getenv(own)) ? own : o->env;
+    const char *text = name ? tsm_given(getenv(name)) : NULL;
+    int rc = TSM_OK;
+    if (text && tsm_option_set(o, text, err) != TSM_OK)
+        rc = tsm_err_wrap(err, TSM_EUSAGE, "environment variable %s", name);
+    if (name == own)
         note_named(p, o);
-    if (o->env && tsm_given(getenv(o->env)))
+    else if (text)
         tsm_option_note_given(p, o);
     tsm_free(own);
     return rc;

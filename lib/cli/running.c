@@ -16,6 +16,7 @@
 #include "base/time.h"
 #include "base/url.h"
 #include "base/utf8.h"
+#include "cli/option_value.h"
 #include "sys/certificate.h"
 #include "sys/machine.h"
 #include "sys/zone_file.h"
@@ -91,14 +92,6 @@ static bool same_value(const struct tsm_running *r, const struct tsm_option *o, 
     return a == b || (a && b && strcmp(a, b) == 0);
 }
 
-static bool is_reloaded(const struct tsm_running *r, const char *name)
-{
-    for (size_t i = 0; i < r->nreloaded; i++)
-        if (strcmp(r->reloaded[i], name) == 0)
-            return true;
-    return false;
-}
-
 /* Says what the new configuration changes, and what it would if it could. */
 static void say_changes(const struct tsm_running *r, const char *before)
 {
@@ -107,7 +100,7 @@ static void say_changes(const struct tsm_running *r, const char *before)
         const struct tsm_option *o = &r->program->options[i];
         if (same_value(r, o, before))
             continue;
-        if (is_reloaded(r, o->name))
+        if (tsm_is_word(r->reloaded, o->name))
             tsm_buf_printf(&changed, "%s--%s", changed.len ? ", " : "", o->name);
         else
             tsm_running_say(r->program, "option --%s has changed: that needs a restart", o->name);

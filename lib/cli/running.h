@@ -46,8 +46,7 @@ struct tsm_running {
     const void *defaults;
     size_t size;
     /* The options that the program takes while it runs. */
-    const char *const *reloaded;
-    size_t nreloaded;
+    const char *reloaded; /* separated by spaces */
     /* What is wrong with the new values as a whole; NULL: nothing. */
     const char *(*fault)(const void *before);
     /* Takes the new values; after an error the old ones are back. */

@@ -2,7 +2,6 @@
  * like. Integers and booleans are converted through a 128-bit integer. */
 #include "edit/cast.h"
 
-#include <ctype.h>
 #include <float.h>
 #include <math.h>
 #include <strings.h>
@@ -37,10 +36,7 @@ static size_t count_digits(struct tsm_str s)
 
 static enum tsm_type read_text(struct tsm_str s, enum tsm_type to, union tsm_value *v)
 {
-    while (s.n && isspace((unsigned char)*s.p))
-        s = tsm_str(s.p + 1, s.n - 1);
-    while (s.n && isspace((unsigned char)s.p[s.n - 1]))
-        s.n--;
+    s = tsm_str_trim(s);
     if (tsm_parse_int(s, &v->i))
         return TSM_INTEGER;
     if (tsm_parse_uint(s, &v->u))

@@ -36,8 +36,8 @@ struct tsm_edit_store {
     /* Removes any number of spans durably. After an error some of them may be gone. A field that
      * has no value left in a shard may get another type there. */
     int (*remove)(void *ctx, const struct tsm_removal *r, struct tsm_err *err);
-    /* Frees the store, also after an error. */
-    int (*close)(void *ctx, struct tsm_err *err);
+    /* Frees the store. */
+    void (*close)(void *ctx);
     /* Lists a policy's shards faster than tsm_copier_shards(). This callback may be NULL. */
     int (*shards)(void *ctx, struct tsm_str rp, struct tsm_copier_shards *out, struct tsm_err *err);
     /* Checks an edit before it starts. In a cluster, assigns a new target measurement to the groups

@@ -155,15 +155,13 @@ static int prepare(void *ctx, const struct tsm_edit_plan *plan, struct tsm_buf *
     return rc;
 }
 
-static int close_store(void *ctx, struct tsm_err *err)
+static void close_store(void *ctx)
 {
     struct directory *d = ctx;
     struct tsm_account *account = tsm_account_enter(NULL);
-    (void)err;
     tsm_engine_close(d->engine);
     tsm_account_enter(account);
     tsm_free(d);
-    return TSM_OK;
 }
 
 int tsm_edit_store_directory(const struct tsm_query_options *opt, struct tsm_edit_store *s,

@@ -171,16 +171,14 @@ static int prepare(void *ctx, const struct tsm_edit_plan *plan, struct tsm_buf *
     return TSM_OK;
 }
 
-static int close_store(void *ctx, struct tsm_err *err)
+static void close_store(void *ctx)
 {
     struct server *s = ctx;
     struct tsm_err harmless; /* the watch expires by itself */
-    (void)err;
     if (s->token.len)
         (void)post(s, TSM_STEP_WATCH, TSM_STR(""), TSM_STR(""), NULL, &harmless);
     tsm_buf_release(&s->token);
     tsm_free(s);
-    return TSM_OK;
 }
 
 int tsm_edit_store_server(struct tsm_client *client, struct tsm_str database,

@@ -43,8 +43,7 @@ int main(int argc, char **argv)
     int rc = tsm_edit_store_directory(&opt, &s, &err);
     if (rc == TSM_OK) {
         rc = change(&s, argv[3], &err);
-        int closed = s.close(s.ctx, rc == TSM_OK ? &err : NULL);
-        rc = rc == TSM_OK ? closed : rc;
+        s.close(s.ctx);
     }
     tsm_away_end(&away);
     if (rc != TSM_OK)

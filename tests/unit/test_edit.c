@@ -357,7 +357,7 @@ static struct grid begin(void)
 
 static void end(void)
 {
-    MUST(w.real.close(w.real.ctx, &err));
+    w.real.close(w.real.ctx);
     MUST(tsm_fs_remove_tree(&tsm_fs_posix, w.dir, &err));
 }
 

@@ -158,7 +158,7 @@ static void a_span_costs_one_tombstone(void **state)
     assert_int_equal(store.remove(store.ctx, &r, &err), TSM_OK);
     assert_false(tsm_fs_exists(&tsm_fs_posix, path));
     assert_int_equal(store.write(store.ctx, r.rp, TSM_STR("m v=1 1"), &err), TSM_OK);
-    assert_int_equal(store.close(store.ctx, &err), TSM_OK);
+    store.close(store.ctx);
 }
 
 static void nothing_else_changes_the_directory(void **state)
@@ -170,7 +170,7 @@ static void nothing_else_changes_the_directory(void **state)
     assert_int_equal(run("SELECT v INTO n FROM m", NULL), TSM_ELOCKED);
     assert_int_equal(run("SELECT v FROM m, n", &rows), TSM_OK);
     assert_int_equal(rows, 1);
-    assert_int_equal(store.close(store.ctx, NULL), TSM_OK);
+    store.close(store.ctx);
     assert_int_equal(run("DELETE FROM m", NULL), TSM_OK);
 }
 
