@@ -76,10 +76,11 @@ static void check_if_due(struct tsm_files *f, struct tsm_files_item *item)
     pthread_mutex_lock(&f->mutex);
     int64_t pause = (item->tried_at - item->damaged_since) / 8;
     pause = !item->cause ? 0 : pause < RETRY_MS * TSM_MSEC ? pause : RETRY_MS * TSM_MSEC;
-    bool due = item->probe == TSM_PROBE_DUE || item->probe == TSM_PROBE_SUSPECT_DUE ||
+    bool due = item->probe == TSM_FILES_PROBE_DUE || item->probe == TSM_FILES_PROBE_SUSPECT_DUE ||
                ((item->cause || item->journal == TSM_JOURNAL_LOST) &&
                 tsm_monotonic() - item->tried_at > pause + POLL_MS / 2 * TSM_MSEC);
-    tsm_files_set_probe(item, tsm_files_is_suspect(item) ? TSM_PROBE_SUSPECT : TSM_PROBE_IDLE);
+    tsm_files_set_probe(item, tsm_files_is_suspect(item) ? TSM_FILES_PROBE_SUSPECT
+                                                         : TSM_FILES_PROBE_IDLE);
     pthread_mutex_unlock(&f->mutex);
     if (due)
         tsm_files_heal(f, item);

@@ -79,8 +79,8 @@ static void add_contents(struct tsm_files *f, struct tsm_files_item *item, struc
     bool suspect = tsm_files_is_suspect(item);
     bool reads = (suspect || item->corrupt.n) && tsm_monotonic() >= item->read_at;
     if (suspect && reads)
-        tsm_files_set_probe(item,
-                            item->probe == TSM_PROBE_SUSPECT ? TSM_PROBE_IDLE : TSM_PROBE_DUE);
+        tsm_files_set_probe(item, item->probe == TSM_FILES_PROBE_SUSPECT ? TSM_FILES_PROBE_IDLE
+                                                                         : TSM_FILES_PROBE_DUE);
     else if (suspect)
         tsm_files_make_due(item);
     pthread_mutex_unlock(&f->mutex);

@@ -48,10 +48,10 @@ enum tsm_files_match {
 
 /* What the background thread has to check. Change it with tsm_files_set_probe(). */
 enum tsm_files_probe {
-    TSM_PROBE_IDLE,
-    TSM_PROBE_DUE,         /* The next pass compares the folder with the local inventory. */
-    TSM_PROBE_SUSPECT_DUE, /* The next pass checks the folder, and reads all files in full. */
-    TSM_PROBE_SUSPECT,     /* A full read is requested; the current pass has yet to do it. */
+    TSM_FILES_PROBE_IDLE,
+    TSM_FILES_PROBE_DUE,         /* The next pass compares the folder with the local inventory. */
+    TSM_FILES_PROBE_SUSPECT_DUE, /* The next pass checks the folder, and reads all files in full. */
+    TSM_FILES_PROBE_SUSPECT,     /* A full read is requested; the current pass has yet to do it. */
 };
 
 /* Whether a shard's inventory on this node is reliable, or was lost or rolled back. */

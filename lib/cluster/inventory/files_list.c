@@ -26,10 +26,10 @@ void tsm_files_set_match(struct tsm_files_item *item, enum tsm_files_match to)
 void tsm_files_set_probe(struct tsm_files_item *item, enum tsm_files_probe to)
 {
     static const unsigned allowed[] = {
-        [TSM_PROBE_IDLE] = 1 << TSM_PROBE_DUE | 1 << TSM_PROBE_SUSPECT_DUE,
-        [TSM_PROBE_DUE] = 1 << TSM_PROBE_IDLE | 1 << TSM_PROBE_SUSPECT_DUE,
-        [TSM_PROBE_SUSPECT_DUE] = 1 << TSM_PROBE_SUSPECT | 1 << TSM_PROBE_DUE,
-        [TSM_PROBE_SUSPECT] = 1 << TSM_PROBE_IDLE | 1 << TSM_PROBE_SUSPECT_DUE,
+        [TSM_FILES_PROBE_IDLE] = 1 << TSM_FILES_PROBE_DUE | 1 << TSM_FILES_PROBE_SUSPECT_DUE,
+        [TSM_FILES_PROBE_DUE] = 1 << TSM_FILES_PROBE_IDLE | 1 << TSM_FILES_PROBE_SUSPECT_DUE,
+        [TSM_FILES_PROBE_SUSPECT_DUE] = 1 << TSM_FILES_PROBE_SUSPECT | 1 << TSM_FILES_PROBE_DUE,
+        [TSM_FILES_PROBE_SUSPECT] = 1 << TSM_FILES_PROBE_IDLE | 1 << TSM_FILES_PROBE_SUSPECT_DUE,
     };
     TSM_ASSERT(to == item->probe || (allowed[item->probe] & 1u << to));
     item->probe = to;
@@ -37,12 +37,13 @@ void tsm_files_set_probe(struct tsm_files_item *item, enum tsm_files_probe to)
 
 bool tsm_files_is_suspect(const struct tsm_files_item *item)
 {
-    return item->probe == TSM_PROBE_SUSPECT || item->probe == TSM_PROBE_SUSPECT_DUE;
+    return item->probe == TSM_FILES_PROBE_SUSPECT || item->probe == TSM_FILES_PROBE_SUSPECT_DUE;
 }
 
 void tsm_files_make_due(struct tsm_files_item *item)
 {
-    tsm_files_set_probe(item, tsm_files_is_suspect(item) ? TSM_PROBE_SUSPECT_DUE : TSM_PROBE_DUE);
+    tsm_files_set_probe(item, tsm_files_is_suspect(item) ? TSM_FILES_PROBE_SUSPECT_DUE
+                                                         : TSM_FILES_PROBE_DUE);
 }
 
 /* ---- items ----------------------------------------------------------------------------------- */
@@ -77,7 +78,7 @@ struct tsm_files_item *tsm_files_take(struct tsm_files *f, struct tsm_str db, st
                                  .db = tsm_strndup(db.p, db.n),
                                  .rp = tsm_strndup(rp.p, rp.n),
                                  .folder = tsm_path_shard(f->node->dir, db, rp, shard),
-                                 .probe = TSM_PROBE_DUE};
+                                 .probe = TSM_FILES_PROBE_DUE};
     TSM_GROW(f->items, f->n + 1, f->cap); /* NOLINT(bugprone-sizeof-expression) */
     memmove(f->items + at + 1, f->items + at, (f->n++ - at) * sizeof(struct tsm_files_item *));
     f->items[at] = i;
@@ -320,7 +321,7 @@ void tsm_files_suspect(void *files, uint64_t shard)
     pthread_mutex_lock(&f->mutex);
     struct tsm_files_item *item = tsm_files_find(f, shard);
     if (item && !tsm_files_is_suspect(item)) {
-        tsm_files_set_probe(item, TSM_PROBE_SUSPECT_DUE);
+        tsm_files_set_probe(item, TSM_FILES_PROBE_SUSPECT_DUE);
         tsm_files_wake(f);
     }
     pthread_mutex_unlock(&f->mutex);
