@@ -60,9 +60,11 @@ PKG_CONFIG ?= pkg-config
 # msgpack-c has this name since its version 6.
 MSGPACK_MODULE := $(if $(shell $(PKG_CONFIG) --exists msgpack-c 2>/dev/null || $(PKG_CONFIG) --modversion msgpack 2>/dev/null),msgpack,msgpack-c)
 MSGPACK = $(if $(filter msgpack,$(MSGPACK_MODULE)),-lmsgpackc,-lmsgpack-c)
-MODULES = zlib libdeflate snappy liblz4 libzstd libxxhash libpcre2-8 yaml-0.1 libmicrohttpd libcurl jansson $(MSGPACK_MODULE) libjwt \
+MODULES = zlib libdeflate snappy liblz4 libzstd libxxhash libpcre2-8 yaml-0.1 libmicrohttpd libcurl jansson yajl $(MSGPACK_MODULE) libjwt \
 	libarchive libedit openssl gnutls libcrypt
 MODULE_FLAGS := $(filter -I/% -L/%,$(shell $(PKG_CONFIG) --cflags --libs $(MODULES) 2>/dev/null))
+# yajl names the folder of its headers, but they include each other as <yajl/...>.
+MODULE_FLAGS := $(filter-out -I/usr/include,$(MODULE_FLAGS:%/yajl=%))
 DYGRAPHS ?= /usr/share/javascript/dygraphs/dygraph.min.js
 # $(call archive,NAME): the path of a static library that the compiler finds, or nothing.
 archive = $(filter /%,$(shell $(CC) -print-file-name=$(1) 2>/dev/null))
@@ -88,7 +90,7 @@ SNAPPY := $(if $(and $(if $(SANITIZER),,static),$(call archive,libstdc++.a),$(ca
 endif
 override CPPFLAGS += $(LIBRAFT_FLAGS) $(filter -I%,$(MODULE_FLAGS))
 override LDFLAGS += $(filter -L%,$(MODULE_FLAGS))
-override LDLIBS += -lz -ldeflate $(SNAPPY) -llz4 -lzstd -lpcre2-8 -lyaml $(LIBRAFT_A) -lmicrohttpd -lgnutls -ljansson $(MSGPACK) -ljwt -lssl -lcrypto -lcrypt -lm
+override LDLIBS += -lz -ldeflate $(SNAPPY) -llz4 -lzstd -lpcre2-8 -lyaml $(LIBRAFT_A) -lmicrohttpd -lgnutls -ljansson -lyajl $(MSGPACK) -ljwt -lssl -lcrypto -lcrypt -lm
 
 ifneq ($(SANITIZER),)
 override CFLAGS += -fsanitize=$(SANITIZER) -fno-sanitize-recover=all -fno-omit-frame-pointer
@@ -267,7 +269,7 @@ $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o
 
 # ---- Debian packages ----------------------------------------------------------------------------
 DEBIAN_LIBRARIES = libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libzstd-dev libxxhash-dev libpcre2-dev libyaml-dev libmicrohttpd-dev \
-	libcurl4-openssl-dev libjansson-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libgnutls28-dev libcrypt-dev
+	libcurl4-openssl-dev libjansson-dev libyajl-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libgnutls28-dev libcrypt-dev
 # Another flavour of libcurl, or InfluxData's own client, would conflict with these packages.
 DEBIAN_PRESENT = $(shell $(PKG_CONFIG) --exists libcurl 2>/dev/null && echo libcurl4-openssl-dev) \
 	$(if $(wildcard /usr/bin/influx),influxdb-client)
@@ -276,7 +278,7 @@ DEBIAN_CHECK = $(DEBIAN_BUILD) libcmocka-dev bats jq curl gzip lz4 zstd xz-utils
 	python3 procps openssl python3-msgpack
 DEBIAN_ROOTFS = binutils ca-certificates curl influxdb influxdb-client less mawk procps wget
 DEBIAN_TEST = $(DEBIAN_CHECK) ccache clang lld libclang-rt-dev python3-influxdb python3-pandas postgresql prometheus nginx-light \
-	strace iproute2 iptables chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS) \
+	mosquitto mosquitto-clients strace iproute2 iptables chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS) \
 	$(DEBIAN_ROOTFS) buildah umoci bubblewrap iproute2 python3-yaml $(DEBIAN_COMPOSE)
 # Chromium depends on a session bus. apt's first choice brings the system bus, which cannot be disabled.
 DEBIAN_DBUS = $(if $(wildcard /usr/bin/dbus-daemon),,dbus-x11)
