@@ -16,14 +16,14 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "base/wait.h"
-#include "tsm-ingest/csv_input.h"
+#include "cli/csv_input.h"
 #include "tsm-ingest/dry_server.h"
-#include "tsm-ingest/import.h"
+#include "cli/import.h"
 #include "cli/dense.h"
 #include "cli/foreign.h"
 #include "cli/options.h"
 #include "cli/progress.h"
-#include "tsm-ingest/rejects.h"
+#include "cli/rejects.h"
 #include "cli/server.h"
 #include "cli/stop.h"
 #include "net/client/remote_writer.h"
@@ -40,7 +40,7 @@ enum {
 static struct {
     struct tsm_common common;
     struct tsm_csv_arguments csv;
-    const char *format, *precision, *rejects, *wal, *checkpoint, *dense;
+    const char *rejects, *wal, *checkpoint, *dense;
     int64_t sync, flush_interval, patience;
     struct tsm_reserve reserve;
     bool dry_run, ignore_limits;
@@ -61,73 +61,7 @@ static const struct tsm_option options[] = {
     TSM_OPT_USER(&opt.common),
     TSM_OPT_CA_FILE(&opt.common),
     TSM_OPT_INSECURE(&opt.common),
-    {'f', "format", TSM_OPT_CHOICE, "NAME", "input format (default: csv for *.csv, else line)",
-     "line csv", NULL, &opt.format},
-    {0, "precision", TSM_OPT_CHOICE, "UNIT", "unit of integer timestamps (default ns)",
-     "ns us ms s m h", NULL, &opt.precision},
-    {0, "measurement", TSM_OPT_STRING, "NAME",
-     "csv: measurement of all rows (default: the name of the file)", NULL, NULL,
-     &opt.csv.measurement},
-    {0, "measurement-column", TSM_OPT_STRING, "NAME", "csv: column that holds the measurement",
-     NULL, NULL, &opt.csv.measurement_column},
-    {0, "tags", TSM_OPT_NAMES, "NAMES", "csv: columns that are tags, separated by commas", NULL,
-     NULL, &opt.csv.tags},
-    {0, "duplicates", TSM_OPT_CHOICE, "HOW",
-     "csv: of rows with the same series and time, keep all (numbered by a tag) or the last",
-     "keep last", NULL, &opt.csv.duplicates},
-    {0, "fields", TSM_OPT_NAMES, "NAMES",
-     "csv: columns that are fields, each as NAME or NAME:TYPE (default: all others)", NULL, NULL,
-     &opt.csv.fields},
-    {0, "types", TSM_OPT_NAMES, "NAMES", "csv: types of some fields, each as NAME:TYPE", NULL, NULL,
-     &opt.csv.types},
-    {0, "time", TSM_OPT_NAMES, "NAME",
-     "csv: column of the times, or several, as DATE,CLOCK; now: the time at which a row is read",
-     NULL, NULL, &opt.csv.time},
-    {0, "time-format", TSM_OPT_STRING, "FORMAT",
-     "csv: how times are written, e.g. '%d/%m/%Y %H:%M' (default: numbers and usual forms are "
-     "recognised)",
-     NULL, NULL, &opt.csv.time_format},
-    {0, "date-order", TSM_OPT_CHOICE, "ORDER",
-     "csv: order of day, month and year in dates like 03/04/24", "dmy mdy ymd", NULL,
-     &opt.csv.date_order},
-    {0, "first-year", TSM_OPT_STRING, "YEAR",
-     "csv: the earliest year that two digits mean, and the year of dates without one", NULL, NULL,
-     &opt.csv.first_year},
-    {0, "time-zone-column", TSM_OPT_STRING, "NAME", "csv: column that has the zone of each row",
-     NULL, NULL, &opt.csv.time_zone_column},
-    {0, "time-zone", TSM_OPT_STRING, "NAME",
-     "csv: zone of times without an offset, e.g. Europe/Berlin, -04:00 or Local (default: "
-     "as the file states, else UTC)",
-     NULL, NULL, &opt.csv.time_zone},
-    {0, "decimal", TSM_OPT_STRING, "CHAR", "csv: '.' or ',' before the fraction of a number", NULL,
-     NULL, &opt.csv.decimal},
-    {0, "negative", TSM_OPT_CHOICE, "FORM",
-     "csv: accounting reads (30) and 30- as -30 (default minus)", "minus accounting", NULL,
-     &opt.csv.negative},
-    {0, "null", TSM_OPT_NAMES, "WORDS",
-     "csv: words for a missing value, besides NaN, N/A, NULL and the like", NULL, NULL,
-     &opt.csv.null},
-    {0, "units", TSM_OPT_NAMES, "NAMES",
-     "csv: units in the cells of some fields, each as NAME:UNIT", NULL, NULL, &opt.csv.units},
-    {0, "separator", TSM_OPT_STRING, "CHAR", "csv: character between cells, tab, or blanks", NULL,
-     NULL, &opt.csv.separator},
-    {0, "trim", TSM_OPT_CHOICE, "WHEN", "csv: remove the blanks around text", "yes no", NULL,
-     &opt.csv.trim},
-    {0, "skip", TSM_OPT_STRING, "N", "csv: lines before the header", NULL, NULL, &opt.csv.skip},
-    {0, "skip-rows", TSM_OPT_CHOICE, "KIND",
-     "csv: lines below the header to pass over; each kind includes those before it",
-     "empty totals footer untimed", NULL, &opt.csv.skip_rows},
-    {0, "short-rows", TSM_OPT_CHOICE, "HOW", "csv: rows with fewer cells than the header",
-     "keep reject", NULL, &opt.csv.short_rows},
-    {0, "long-rows", TSM_OPT_CHOICE, "HOW",
-     "csv: rows with more cells than the header (default reject)", "keep reject", NULL,
-     &opt.csv.long_rows},
-    {0, "columns", TSM_OPT_NAMES, "NAMES", "csv: names of the columns, when there is no header",
-     NULL, NULL, &opt.csv.columns},
-    {0, "encoding", TSM_OPT_STRING, "NAME", "csv: encoding, e.g. UTF-8 or WINDOWS-1252", NULL, NULL,
-     &opt.csv.encoding},
-    {0, "line-end", TSM_OPT_CHOICE, "NAME", "csv: line ending; lf includes CR LF", "lf cr", NULL,
-     &opt.csv.line_end},
+    TSM_OPT_INPUT(&opt.csv, 'f', "format", "precision"),
     {0, "rejects", TSM_OPT_STRING, "FILE", "save rejected lines to FILE", NULL, NULL, &opt.rejects},
     {0, "wal", TSM_OPT_CHOICE, "WHEN",
      "keep a write-ahead log, so that new points are soon visible and durable (default auto: on, "
@@ -243,16 +177,11 @@ static void check_checkpoint(char *const *paths, int n)
 
 static void check_options(struct tsm_load_options *load, char *const *paths, int n)
 {
-    int64_t unit = opt.precision ? tsm_precision_unit(tsm_str_of(opt.precision)) : 0;
     *load = (struct tsm_load_options){
         .paths = paths,
         .npaths = (size_t)n,
         .database = tsm_str_of(opt.common.database),
         .rp = tsm_str_of(opt.common.rp),
-        .csv = opt.format && strcmp(opt.format, "csv") == 0,
-        .csv_by_name = !opt.format,
-        .csv_options.times.unit = unit,
-        .unit = unit ? unit : 1,
         .jobs = tsm_jobs(&program),
         .stop = &stop,
     };

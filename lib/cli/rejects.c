@@ -1,11 +1,11 @@
 /*
- * tsm-ingest/rejects.c: telling and saving rejected lines.
+ * cli/rejects.c: telling and saving rejected lines.
  *
  * The file holds, for each line of line protocol, a comment with the cause and then the line as it
  * was. CSV has no comments: there the file is the header and the records. So the file can be mended
  * and ingested again.
  */
-#include "tsm-ingest/rejects.h"
+#include "cli/rejects.h"
 
 #include <inttypes.h>
 #include <stdio.h>

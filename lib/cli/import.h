@@ -1,9 +1,9 @@
 /*
- * tsm-ingest/import.h: runs the statements in an input file of tsm-ingest, between "# DDL" and "#
+ * cli/import.h: runs the statements in an input file of tsm-ingest, between "# DDL" and "#
  * DML" (format/import_line.h).
  */
-#ifndef TSM_CMD_INGEST_IMPORT_H
-#define TSM_CMD_INGEST_IMPORT_H
+#ifndef TSM_CLI_IMPORT_H
+#define TSM_CLI_IMPORT_H
 
 #include "net/client/remote_writer.h"
 #include "store/engine/engine.h"

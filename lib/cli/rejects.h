@@ -1,7 +1,7 @@
-/* tsm-ingest/rejects.h: reports rejected lines on stderr, and saves them to a file that can be
+/* cli/rejects.h: reports rejected lines on stderr, and saves them to a file that can be
  * loaded again. */
-#ifndef TSM_CMD_INGEST_REJECTS_H
-#define TSM_CMD_INGEST_REJECTS_H
+#ifndef TSM_CLI_REJECTS_H
+#define TSM_CLI_REJECTS_H
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -1,10 +1,11 @@
-/* tsm-ingest/csv_input.c: checks the options for CSV, and asks by SHOW which names exist. */
-#include "tsm-ingest/csv_input.h"
+/* cli/csv_input.c: checks the options for CSV, and asks by SHOW which names exist. */
+#include "cli/csv_input.h"
 
 #include <string.h>
 #include <strings.h>
 
 #include "base/num.h"
+#include "base/time.h"
 #include "format/recode.h"
 #include "influxql/ast.h"
 #include "base/banned.h"
@@ -108,10 +109,13 @@ static bool check_inputs(const struct tsm_program *p, const struct tsm_load_opti
 
 static void check_unused(const struct tsm_program *p, const struct tsm_csv_arguments *a)
 {
+    const struct tsm_option *format = p->options;
+    while (format->value != &a->format)
+        format++;
     for (size_t i = 0; i < p->noptions; i++) {
         const char *const *value = p->options[i].value;
         if (strncmp(p->options[i].help, "csv:", 4) == 0 && value != &a->separator && *value)
-            tsm_usage(p, "option --%s needs --format csv", p->options[i].name);
+            tsm_usage(p, "option --%s needs --%s csv", p->options[i].name, format->name);
     }
 }
 
@@ -119,6 +123,10 @@ void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_a
                              struct tsm_load_options *load)
 {
     struct tsm_csv_options *o = &load->csv_options;
+    load->csv = a->format && strcmp(a->format, "csv") == 0;
+    load->csv_by_name = !a->format;
+    o->times.unit = a->precision ? tsm_precision_unit(tsm_str_of(a->precision)) : 0;
+    load->unit = o->times.unit ? o->times.unit : 1;
     if (!check_inputs(p, load))
         check_unused(p, a);
     if (a->measurement && a->measurement_column)

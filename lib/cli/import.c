@@ -1,5 +1,5 @@
-/* tsm-ingest/import.c: CREATE statements of input files. */
-#include "tsm-ingest/import.h"
+/* cli/import.c: CREATE statements of input files. */
+#include "cli/import.h"
 
 #include "base/time.h"
 #include "query/change/change.h"

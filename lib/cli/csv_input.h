@@ -1,0 +1,104 @@
+/* cli/csv_input.h: what a load of CSV is told: by the options, and by the database. */
+#ifndef TSM_CLI_CSV_INPUT_H
+#define TSM_CLI_CSV_INPUT_H
+
+#include "cli/asker.h"
+#include "cli/options.h"
+#include "store/engine/load.h"
+
+/* As they were given; NULL: not at all. */
+struct tsm_csv_arguments {
+    const char *format, *precision;
+    const char *measurement, *measurement_column, *tags, *duplicates, *fields, *types, *time,
+        *time_format, *date_order, *first_year, *time_zone, *time_zone_column, *decimal, *null,
+        *separator, *trim, *skip, *columns, *encoding, *line_end, *units, *short_rows, *long_rows,
+        *skip_rows, *negative;
+};
+
+/* The rows for these options. Each program chooses the names of the first two. */
+/* clang-format off */
+#define TSM_OPT_INPUT(a, letter, format_name, precision_name) \
+    {letter, format_name, TSM_OPT_CHOICE, "NAME", \
+     "input format (default: csv for *.csv, else line)", \
+     "line csv", NULL, &(a)->format}, \
+    {0, precision_name, TSM_OPT_CHOICE, "UNIT", "unit of integer timestamps (default ns)", \
+     "ns us ms s m h", NULL, &(a)->precision}, \
+    {0, "measurement", TSM_OPT_STRING, "NAME", \
+     "csv: measurement of all rows (default: the name of the file)", NULL, NULL, \
+     &(a)->measurement}, \
+    {0, "measurement-column", TSM_OPT_STRING, "NAME", "csv: column that holds the measurement", \
+     NULL, NULL, &(a)->measurement_column}, \
+    {0, "tags", TSM_OPT_NAMES, "NAMES", "csv: columns that are tags, separated by commas", NULL, \
+     NULL, &(a)->tags}, \
+    {0, "duplicates", TSM_OPT_CHOICE, "HOW", \
+     "csv: of rows with the same series and time, keep all (numbered by a tag) or the last", \
+     "keep last", NULL, &(a)->duplicates}, \
+    {0, "fields", TSM_OPT_NAMES, "NAMES", \
+     "csv: columns that are fields, each as NAME or NAME:TYPE (default: all others)", NULL, NULL, \
+     &(a)->fields}, \
+    {0, "types", TSM_OPT_NAMES, "NAMES", "csv: types of some fields, each as NAME:TYPE", NULL, \
+     NULL, \
+     &(a)->types}, \
+    {0, "time", TSM_OPT_NAMES, "NAME", \
+     "csv: column of the times, or several, as DATE,CLOCK; now: the time at which a row is read", \
+     NULL, NULL, &(a)->time}, \
+    {0, "time-format", TSM_OPT_STRING, "FORMAT", \
+     "csv: how times are written, e.g. '%d/%m/%Y %H:%M' (default: numbers and usual forms are " \
+     "recognised)", \
+     NULL, NULL, &(a)->time_format}, \
+    {0, "date-order", TSM_OPT_CHOICE, "ORDER", \
+     "csv: order of day, month and year in dates like 03/04/24", "dmy mdy ymd", NULL, \
+     &(a)->date_order}, \
+    {0, "first-year", TSM_OPT_STRING, "YEAR", \
+     "csv: the earliest year that two digits mean, and the year of dates without one", NULL, NULL, \
+     &(a)->first_year}, \
+    {0, "time-zone-column", TSM_OPT_STRING, "NAME", "csv: column that has the zone of each row", \
+     NULL, NULL, &(a)->time_zone_column}, \
+    {0, "time-zone", TSM_OPT_STRING, "NAME", \
+     "csv: zone of times without an offset, e.g. Europe/Berlin, -04:00 or Local (default: " \
+     "as the file states, else UTC)", \
+     NULL, NULL, &(a)->time_zone}, \
+    {0, "decimal", TSM_OPT_STRING, "CHAR", "csv: '.' or ',' before the fraction of a number", \
+     NULL, \
+     NULL, &(a)->decimal}, \
+    {0, "negative", TSM_OPT_CHOICE, "FORM", \
+     "csv: accounting reads (30) and 30- as -30 (default minus)", "minus accounting", NULL, \
+     &(a)->negative}, \
+    {0, "null", TSM_OPT_NAMES, "WORDS", \
+     "csv: words for a missing value, besides NaN, N/A, NULL and the like", NULL, NULL, \
+     &(a)->null}, \
+    {0, "units", TSM_OPT_NAMES, "NAMES", \
+     "csv: units in the cells of some fields, each as NAME:UNIT", NULL, NULL, &(a)->units}, \
+    {0, "separator", TSM_OPT_STRING, "CHAR", "csv: character between cells, tab, or blanks", NULL, \
+     NULL, &(a)->separator}, \
+    {0, "trim", TSM_OPT_CHOICE, "WHEN", "csv: remove the blanks around text", "yes no", NULL, \
+     &(a)->trim}, \
+    {0, "skip", TSM_OPT_STRING, "N", "csv: lines before the header", NULL, NULL, &(a)->skip}, \
+    {0, "skip-rows", TSM_OPT_CHOICE, "KIND", \
+     "csv: lines below the header to pass over; each kind includes those before it", \
+     "empty totals footer untimed", NULL, &(a)->skip_rows}, \
+    {0, "short-rows", TSM_OPT_CHOICE, "HOW", "csv: rows with fewer cells than the header", \
+     "keep reject", NULL, &(a)->short_rows}, \
+    {0, "long-rows", TSM_OPT_CHOICE, "HOW", \
+     "csv: rows with more cells than the header (default reject)", "keep reject", NULL, \
+     &(a)->long_rows}, \
+    {0, "columns", TSM_OPT_NAMES, "NAMES", "csv: names of the columns, when there is no header", \
+     NULL, NULL, &(a)->columns}, \
+    {0, "encoding", TSM_OPT_STRING, "NAME", "csv: encoding, e.g. UTF-8 or WINDOWS-1252", NULL, \
+     NULL, \
+     &(a)->encoding}, \
+    {0, "line-end", TSM_OPT_CHOICE, "NAME", "csv: line ending; lf includes CR LF", "lf cr", NULL, \
+     &(a)->line_end}
+/* clang-format on */
+
+/* Sets the format, the unit and csv_options of `load`, or ends the program. The caller has set the
+ * paths and the database. */
+void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_arguments *a,
+                             struct tsm_load_options *load);
+
+/* Adds the fields of a measurement to `known`, and its tags if they are wanted. Empty: of all
+ * measurements. TSM_ENOTFOUND: there is no such database or policy yet. */
+int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, bool tags,
+                     struct tsm_csv_known *known, struct tsm_err *err);
+
+#endif
