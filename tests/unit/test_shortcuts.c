@@ -528,6 +528,30 @@ static void expect_points(const char *query, int most)
     tsm_buf_release(&a.text);
 }
 
+static void values_count_once(void **state)
+{
+    enum { EQUALS = 70, VALUES = EQUALS * 1000 };
+    struct tsm_buf text = {0};
+    (void)state;
+    for (int i = 0; i < VALUES; i++)
+        tsm_buf_printf(&text, "m,host=%d v=%d,w=%d %lld\n", i % EQUALS, i / EQUALS, i,
+                       time_at(i / EQUALS));
+    write_lines(text);
+    flush();
+    expect_points("SELECT v, w FROM m ORDER BY v DESC LIMIT 10", 2 * VALUES);
+    expect_points("SELECT v, w FROM m ORDER BY v LIMIT 10", 2 * VALUES);
+    compare_with_plain("SELECT v, w FROM m ORDER BY v LIMIT 100", 64 << 20);
+
+    struct answer a = {.max_points = VALUES};
+    ask("SELECT sum(a), sum(b) FROM (SELECT v * 2 AS a, v * 3 AS b FROM m)", 64 << 20, &a);
+    assert_int_equal(a.points, 0); /* the general path has not run */
+    for (size_t memory = 256 << 10; memory <= 1 << 20; memory *= 2) { /* waves overflow */
+        ask("SELECT median(v) FROM m", memory, &a);
+        assert_int_equal(a.points, VALUES);
+    }
+    tsm_buf_release(&a.text);
+}
+
 static void only_what_is_needed_is_read(void **state)
 {
     (void)state;
@@ -794,6 +818,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(answers_are_those_of_the_plain_way, setup, teardown),
         cmocka_unit_test_setup_teardown(only_what_is_needed_is_read, setup, teardown),
+        cmocka_unit_test_setup_teardown(values_count_once, setup, teardown),
         cmocka_unit_test_setup_teardown(top_and_bottom_pass_over_worse_blocks, setup, teardown),
         cmocka_unit_test_setup_teardown(equal_values_keep_their_order, setup, teardown),
         cmocka_unit_test_setup_teardown(sparse_rows_are_those_that_were_written, setup, teardown),

@@ -32,7 +32,8 @@ static int look(struct tsm_query_control *c, uint64_t n, struct tsm_err *err)
         return tsm_err_set(err, TSM_EQUERY, "%s", text_of((enum tsm_query_end)end));
     if (!c->max_points)
         return TSM_OK;
-    uint64_t points = atomic_fetch_add_explicit(&c->points, n, memory_order_relaxed) + n;
+    uint64_t points = n ? atomic_fetch_add_explicit(&c->points, n, memory_order_relaxed) + n
+                        : atomic_load_explicit(&c->points, memory_order_relaxed);
     return points <= c->max_points
                ? TSM_OK
                : tsm_err_set(err, TSM_EQUERY,

@@ -35,7 +35,9 @@ static bool carry_value(const struct tsm_call *c, union tsm_num v, union tsm_num
     if (how == TSM_CARRY_NULL || !tsm_call_is_carried(c))
         return false;
     *out = v;
-    if (how == TSM_CARRY_RESULT) {
+    if (c->fn == TSM_FN_COUNT) {
+        out->i = 1;
+    } else if (how == TSM_CARRY_RESULT) {
         enum tsm_type type = tsm_type_of(c->arg);
         uint8_t boolean = (uint8_t)v.u;
         const void *one = type == TSM_STRING ? (const void *)v.s : &v;

@@ -136,8 +136,9 @@ struct tsm_plan {
     size_t nmembers;
     struct tsm_query_control *control; /* NULL: none */
     unsigned rounds;                   /* for tsm_control_round() */
-    bool speculative; /* a pass is running that may give up: see tsm_count_points() */
-    bool pruned;      /* tsm_plan_series() has skipped a shard */
+    /* While a pass runs that may give up, it may read this multiple of max-select-point. */
+    size_t speculative;
+    bool pruned; /* tsm_plan_series() has skipped a shard */
     /* a source is a regular expression: then influxd merges once more */
     bool regex_source;
 };

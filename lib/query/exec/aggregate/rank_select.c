@@ -163,10 +163,9 @@ static int search_interval(struct search *s, struct tsm_agg_state *to,
                            struct tsm_agg_origin **origins, struct tsm_err *err)
 {
     const struct tsm_run *r = s->agg.r;
-    struct tsm_query_control *control = r->plan->control;
     struct tsm_rank *rank = tsm_rank_new(s->call.type, r->jobs, r->memory / SHARE);
     struct tsm_rank_found f = {0};
-    uint64_t points = control ? atomic_load(&control->points) : 0;
+    struct tsm_point_counts before = tsm_points_counted(r->plan);
     int code = pass_shards(s, rank, err);
     size_t n = tsm_rank_count(rank), at;
     while (!code && rank_of(&s->call, n, &at)) {
@@ -177,8 +176,7 @@ static int search_interval(struct search *s, struct tsm_agg_state *to,
         } else if (tsm_rank_result(rank, &f) && (f.located || !s->call.ordered)) {
             break;
         } else {
-            if (control) /* max-select-point counts one pass */
-                atomic_store(&control->points, points);
+            tsm_restore_counts(r->plan, before);
             code = pass_shards(s, rank, err);
         }
     }

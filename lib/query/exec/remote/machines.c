@@ -281,7 +281,10 @@ static int ask_several(const struct tsm_machines *m, const struct span *s, struc
     for (;;) {
         struct round round = {k.tmin,    k.tmax, INT64_MAX,
                               INT64_MIN, 0,      limited ? r->memory / SHARE : SIZE_MAX};
+        struct tsm_point_counts before = tsm_points_counted(r->plan);
         int code = ask(m, s, r, &round, next, err);
+        if (round.bytes > round.most)
+            tsm_restore_counts(r->plan, before);
         if (round.bytes <= round.most) {
             if (code || !tsm_time_cutter_next(&k, round.bytes, r->memory / SHARE))
                 return code;

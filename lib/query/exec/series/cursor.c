@@ -75,18 +75,33 @@ static bool convert(struct tsm_cursor *c, const struct tsm_values *b)
 int tsm_count_points(const struct tsm_plan *p, uint64_t n, struct tsm_err *err)
 {
     struct tsm_query_control *c = p ? p->control : NULL;
-    if (!c || !c->max_points || !p->speculative)
+    if (!n || !c || !c->max_points || !p->speculative)
         return tsm_control_check(c, n, err);
-    if (atomic_fetch_add(&c->speculative, n) + n > c->max_points)
+    if (atomic_fetch_add(&c->speculative, n) + n >
+        (unsigned __int128)c->max_points * p->speculative)
         return tsm_err_set(err, TSM_ELIMIT, "a speculative pass has reached max-select-point");
     return tsm_control_check(c, 0, err);
+}
+
+struct tsm_point_counts tsm_points_counted(const struct tsm_plan *p)
+{
+    const struct tsm_query_control *c = p->control;
+    return (struct tsm_point_counts){c ? c->points : 0, c ? c->speculative : 0};
+}
+
+void tsm_restore_counts(const struct tsm_plan *p, struct tsm_point_counts before)
+{
+    if (!p->control)
+        return;
+    atomic_store(&p->control->points, before.points);
+    atomic_store(&p->control->speculative, before.speculative);
 }
 
 /* Checks whether the query may continue, after a batch of n values has been read. n may be 0. */
 static int go_on(struct tsm_cursor *c, size_t n, struct tsm_err *err)
 {
     enum { START = 64, MUCH = 1 << 14 };
-    bool counts = c->plan && c->plan->control && c->plan->control->max_points;
+    bool counts = n && c->plan && c->plan->control && c->plan->control->max_points;
     c->work += n + START;
     if (c->work < MUCH && !counts && !tsm_account_alarmed())
         return TSM_OK;

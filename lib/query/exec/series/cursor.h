@@ -29,9 +29,16 @@ struct tsm_cursor { /* reusable, one per thread */
 };
 
 /* Counts n values toward max-select-point, as tsm_control_check() does. A speculative pass may read
- * values twice, so it has a separate count. Beyond the limit it gets TSM_ELIMIT and must give up;
+ * values twice, so it has a separate count. Beyond its budget it gets TSM_ELIMIT and must give up;
  * the general path then decides whether the query reads too much. */
 int tsm_count_points(const struct tsm_plan *p, uint64_t n, struct tsm_err *err);
+
+/* A pass that will be repeated restores the counts from before it, so its values count once. */
+struct tsm_point_counts {
+    uint64_t points, speculative;
+};
+struct tsm_point_counts tsm_points_counted(const struct tsm_plan *p);
+void tsm_restore_counts(const struct tsm_plan *p, struct tsm_point_counts before);
 
 void tsm_cursor_init(struct tsm_cursor *c, const struct tsm_plan *plan);
 void tsm_cursor_release(struct tsm_cursor *c);

@@ -101,7 +101,8 @@ int tsm_shards_find_values(struct tsm_run *r, struct tsm_operator *states, bool 
                            struct tsm_err *err)
 {
     struct tsm_state_fold f = {.op.take = tsm_state_fold_take, .r = r};
-    r->plan->speculative = r->formulas != NULL; /* the outer SELECT can fall back on rows */
+    /* Each call may read the same field, and the outer SELECT can fall back on rows. */
+    r->plan->speculative = r->formulas ? r->shape->ncalls : 0;
     int code = tsm_strategy_allows(r, TSM_USE_SHARD_PRUNING) ? TSM_OK
                                                              : tsm_plan_complete(r->plan, err);
     *answered = false;

@@ -320,6 +320,7 @@ static int run_call(struct waves *k, uint32_t group, size_t call, struct tsm_agg
     struct tsm_agg_call *c = &k->rows.agg.calls[call];
     struct tsm_agg_call saved = *c;
     struct tsm_agg_result *out = &all->results[call];
+    struct tsm_point_counts before = tsm_points_counted(k->r->plan);
     bool overflow;
     int code;
     if (k->rows.agg.ncalls == 1 && can_narrow(k, group, call)) /* the rest has been tried */
@@ -330,6 +331,8 @@ static int run_call(struct waves *k, uint32_t group, size_t call, struct tsm_agg
         tsm_agg_add_group(&w, group, 0);
         code = tsm_agg_load(&w, err);
         overflow = code && atomic_load(&w.overflow);
+        if (overflow)
+            tsm_restore_counts(k->r->plan, before);
         if (!code)
             code = tsm_agg_join(&w, err);
         if (!code && k->states)
@@ -472,7 +475,10 @@ static int run_range(struct waves *k, size_t from, size_t to, struct tsm_err *er
     for (size_t i = from; i < to && !k->rows.ended;) {
         bool sliced, overflow = false;
         size_t n = count_groups(k, i, most < to - i ? most : to - i, &sliced);
+        struct tsm_point_counts before = tsm_points_counted(k->r->plan);
         int code = (sliced ? run_sliced : run_wave)(k, i, n, &overflow, err);
+        if (overflow)
+            tsm_restore_counts(k->r->plan, before);
         if (overflow && n > 1) {
             most = n / 2;
             continue;
@@ -622,6 +628,7 @@ static int run_answer(struct waves *k, size_t from, size_t to, struct tsm_err *e
     struct tsm_time_cutter cut = tsm_time_cutter_of(k->r->c, s.min, s.max, true);
     for (;;) {
         drop_pending(k);
+        struct tsm_point_counts before = tsm_points_counted(k->r->plan);
         tsm_arena_release(&k->rows.text);
         /* For a single group, gaps of percentile() depend on the intervals before. */
         if (to - from == 1 && tsm_function_row(k->rows.agg.calls[0].fn)->gaps)
@@ -629,6 +636,8 @@ static int run_answer(struct waves *k, size_t from, size_t to, struct tsm_err *e
         int code = run_intervals(k, from, to, (struct tsm_agg_span){cut.tmin, cut.tmax}, err);
         bool again = code == TSM_ELIMIT && !k->giving &&
                      tsm_time_cutter_shrink(&cut, cut.tmin, cut.tmax);
+        if (again)
+            tsm_restore_counts(k->r->plan, before);
         if (!again && (code || !tsm_time_cutter_next(&cut, k->answer_bytes, k->r->memory / 4)))
             return code;
     }

@@ -322,9 +322,9 @@ int tsm_agg_find_reach(struct tsm_agg *a, struct tsm_err *err)
                              .tasks = (plan->ngroups + GROUPS - 1) / GROUPS,
                              .ctx = &s,
                              .work = search_task};
-    plan->speculative = true;
+    plan->speculative = 1;
     int code = tsm_parallel_run(&p, err);
-    plan->speculative = false;
+    plan->speculative = 0;
     if (tsm_strategy_note(a->r, TSM_USE_INTERVAL_LIMIT, !code))
         a->reach = s.reach;
     else

@@ -234,9 +234,12 @@ static int run_slice(struct slicer *s, struct stretch around, struct stretch sli
     struct tsm_parallel p = {
         .jobs = s->r->jobs, .tasks = s->job->ngroups, .ctx = s, .work = tally_group};
     make_wave(s, around, slice);
+    struct tsm_point_counts before = tsm_points_counted(s->r->plan);
     int code = tsm_agg_load(&s->wave, err);
     s->loaded = atomic_load(&s->wave.bytes);
     *too_large = code && atomic_load(&s->wave.overflow);
+    if (*too_large)
+        tsm_restore_counts(s->r->plan, before);
     if (!code)
         code = tsm_parallel_run(&p, err);
     tsm_agg_wave_release(&s->wave);
@@ -354,6 +357,7 @@ int tsm_agg_slices_run(struct tsm_agg_slices *job, struct tsm_err *err)
 {
     struct slicer s;
     slicer_init(&s, job);
+    struct tsm_point_counts before = tsm_points_counted(s.r->plan);
     struct tsm_parallel end = {
         .jobs = s.r->jobs, .tasks = job->ngroups, .ctx = &s, .work = end_group};
     /* Slice by slice, each evicted shard would cost a round trip. */
@@ -364,6 +368,8 @@ int tsm_agg_slices_run(struct tsm_agg_slices *job, struct tsm_err *err)
         code = tsm_parallel_run(&end, err);
     job->given = job->given || s.pieces.begun;
     job->overflow = atomic_load(&s.overflow) && !job->given;
+    if (job->overflow)
+        tsm_restore_counts(s.r->plan, before);
     for (size_t i = 0; i < job->ngroups * s.agg.ncalls; i++)
         tsm_agg_tally_free(s.tallies[i]);
     tsm_agg_wave_release(&s.all);

@@ -57,12 +57,12 @@ static int count_passing(struct counter *k, const struct tsm_unit *u, size_t s, 
         k->reader = tsm_row_reader_new(k->r, tsm_filter_programs(p));
         k->nfilters = p->nfilters;
     }
-    p->speculative = true;
+    p->speculative = 1;
     int code = tsm_row_reader_start(k->reader, u, s, NULL, field, k->r->c->tmin, k->r->c->tmax,
                                     err);
     for (struct tsm_batch b = {.n = 1}; !code && b.n && *rows < enough; *rows += b.n)
         code = tsm_row_reader_next(k->reader, &b, err);
-    p->speculative = false;
+    p->speculative = 0;
     k->misses = code == TSM_ELIMIT ? MOST_MISSES : *rows ? 0 : k->misses + 1;
     return code == TSM_ELIMIT ? TSM_OK : code;
 }

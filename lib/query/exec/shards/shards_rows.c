@@ -474,10 +474,13 @@ static int run_wave(struct raw *k, struct tsm_err *err)
     k->overflow = false;
     if (k->nsegments == 0)
         return TSM_OK;
+    struct tsm_point_counts before = tsm_points_counted(k->r->plan);
     int code = tsm_raw_load(&k->loader, k->segments, k->nsegments, k->most + k->most / 2, &load,
                             err);
     if (code) {
         k->overflow = code == TSM_ESTOP;
+        if (k->overflow)
+            tsm_restore_counts(k->r->plan, before);
         return k->overflow ? tsm_memory_error(k->r, err) : code;
     }
     const struct tsm_raw_segment *all = k->segments;
@@ -604,6 +607,12 @@ static int run_slices_of(struct raw *k, const struct series_list *l, double rows
     double span = (double)tmax - (double)tmin + 1, aim = first_aim(k);
     if (aim < (double)l->n) /* each slice looks at all series */
         aim = (double)l->n < (double)k->most ? (double)l->n : (double)k->most;
+    if (l->needed.tmax < INT64_MAX && rows <= (double)k->most)
+        aim = rows + 1; /* a single slice reads no block twice */
+    if (down && tmin < l->needed.tmin)
+        tmin = l->needed.tmin;
+    if (!down && tmax > l->needed.tmax)
+        tmax = l->needed.tmax;
     while (tmin <= tmax) {
         double width = span * aim / (rows + 1);
         bool last = width >= (double)tmax - (double)tmin;
@@ -622,8 +631,7 @@ static int run_slices_of(struct raw *k, const struct series_list *l, double rows
             aim /= 4;
             continue;
         }
-        if (code || last || satisfied(k, l->group) || are_spent(k, l) ||
-            (down ? from <= l->needed.tmin : to >= l->needed.tmax))
+        if (code || last || satisfied(k, l->group) || are_spent(k, l))
             return code;
         if (down)
             tmax = from - 1;

@@ -143,7 +143,7 @@ static int read_stretch(struct tsm_best_rows *b, const struct stretch *s, struct
 {
     const struct tsm_unit *u = &b->r->plan->units[s->best.series >> 32];
     bool any = false;
-    b->r->plan->speculative = true;
+    b->r->plan->speculative = 1;
     int code = tsm_row_reader_start(b->reader, u, (uint32_t)s->best.series, NULL, b->field,
                                     s->best.t, s->tmax, err);
     while (!code && b->known) {
@@ -154,7 +154,7 @@ static int read_stretch(struct tsm_best_rows *b, const struct stretch *s, struct
         add_rows(b, &batch, s->best.series);
         any = true;
     }
-    b->r->plan->speculative = false;
+    b->r->plan->speculative = 0;
     if (code == TSM_ELIMIT)
         b->patience = 0;
     else if (u->series[(uint32_t)s->best.series].filter != TSM_NO_FILTER)
