@@ -503,6 +503,8 @@ void tsm_node_apply(struct tsm_data_node *n, const struct tsm_raft_committed *co
     bool later = false;
     int rc = tsm_node_failure(n, &err);
     atomic_store_explicit(&n->index, c.index, memory_order_release);
+    if (n->first_new && c.index >= n->first_new)
+        tsm_engine_end_replay(n->engine);
     if (rc == TSM_OK) {
         while (!is_refusal(rc = apply_tapped(n, &c, &later, &err)) && tsm_node_retry(n, rc, &err)) {
             answer_late(n, &c, &copy);

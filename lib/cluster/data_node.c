@@ -426,6 +426,9 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     if (rc == TSM_OK) /* not before: the repair of a damaged log needs to know of a clean stop */
         rc = tsm_data_clear_flushed(n->fs, n->dir, err);
     if (rc == TSM_OK) {
+        struct tsm_raft_status st;
+        tsm_raft_status(n->raft, &st);
+        n->first_new = st.last + 1;
         tsm_reached_advance(n->fs, n->dir, 0);
         tsm_node_subscriptions_open(n, opt);
     }

@@ -165,6 +165,7 @@ struct tsm_data_node {
     void (*deleted)(struct tsm_compactor *c, uint64_t shard);
     /* tsm_replay_guard(); may be NULL. */
     int (*guard)(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err);
+    uint64_t first_new; /* the first index that the log lacked at the start; 0 in a repair */
     struct tsm_node_flush flush; /* at the last entry `flush` */
     struct tsm_node_flush *owed; /* snapshots for which barriers wait, oldest first */
     size_t nowed, capowed;

@@ -824,4 +824,5 @@ void tsm_raft_status(struct tsm_raft_node *n, struct tsm_raft_status *st)
     }
     st->log_bytes = log.bytes;
     pthread_mutex_unlock(&n->mutex);
+    st->last = log.last;
 }

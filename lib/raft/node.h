@@ -173,6 +173,7 @@ struct tsm_raft_status {
     int64_t led_at;  /* monotonic: when one was known last, or since when this node is open */
     bool writable;   /* false: the log could not be written */
     uint64_t term, committed, applied, checkpoint; /* indexes */
+    uint64_t last;                                 /* the index of the newest entry in the log */
     uint64_t entries, bytes;                       /* applied since the start */
     uint64_t writes, failures;                     /* times the log was written, and could not be */
     uint64_t checkpoints;                          /* stored since the start */

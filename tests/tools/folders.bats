@@ -112,6 +112,27 @@ put_back() {
     tsm-inspect export node0/raft/found/data/1.unknown-* | grep value=8i
 }
 
+@test "a member keeps the files of its new shard after a start without a quorum" {
+    echo 'm value=1i 1' | tsm-ingest -q -d flushed -b x
+    start_group
+    ask_all 0 'CREATE DATABASE x'
+    ingest x 1
+    [ "$(values x)" = 1 ]
+    for i in 0 1 2; do crash "$i"; done
+    mkdir -p node0/data/x/autogen/1
+    cp flushed/data/x/autogen/1/*.tsm node0/data/x/autogen/1
+    start 0
+    wait_until answers 0
+    crash 0
+    start 0
+    wait_until answers 0
+    start 1
+    start 2
+    ready 0 1 2 --voters 3
+    [ "$(values x)" = 1 ]
+    run -1 grep 'unknown to meta.db' log0
+}
+
 @test "folders that are replaced after a kill are refused, and both ways on work" {
     serve
     ingest x 1

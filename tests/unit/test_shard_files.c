@@ -98,6 +98,14 @@ static int open_tombstones_once(void *ctx, const char *path, int flags, mode_t m
     return fd;
 }
 
+static int open_and_cut(void *ctx, const char *path, int flags, mode_t mode)
+{
+    int fd = open_tombstones_once(ctx, path, flags, mode);
+    if (strstr(path, ".tombstone"))
+        assert_int_equal(tsm_fs_write_file(&tsm_fs_posix, path, TSM_STR("m#!~#a\n"), NULL), TSM_OK);
+    return fd;
+}
+
 static void test_tombstones_lost_after_the_check(void **state)
 {
     const struct tsm_damage refuse = {.incomplete = tsm_damage_refuse};
@@ -111,17 +119,43 @@ static void test_tombstones_lost_after_the_check(void **state)
                                          in_temp(SHARD "/1-1.tsm"), NULL),
                      TSM_OK);
     assert_int_equal(
-        tsm_fs_write_file(&fs, in_temp(SHARD "/1-1.tombstone"), TSM_STR("key\n"), NULL), TSM_OK);
+        tsm_fs_write_file(&fs, in_temp(SHARD "/1-1.tombstone"), TSM_STR("m#!~#a\nm#!~#b\n"), NULL),
+        TSM_OK);
     assert_int_equal(tsm_inventory_recover(&fs, in_temp(SHARD), "a test", NULL, NULL, NULL),
                      TSM_OK);
     fs.open = open_tombstones_once;
     assert_int_equal(tsm_shard_open(&fs, in_temp(SHARD), NULL, &refuse, &s, &err), TSM_EQUERY);
     assert_non_null(strstr(err.msg, "1-1.tombstone: the file is missing"));
+    assert_int_equal(tsm_fs_write_file(&tsm_fs_posix, in_temp(SHARD "/1-1.tombstone"),
+                                       TSM_STR("m#!~#a\nm#!~#b\n"), NULL),
+                     TSM_OK);
+    fs.open = open_and_cut;
+    assert_int_equal(tsm_shard_open(&fs, in_temp(SHARD), NULL, &refuse, &s, &err), TSM_EQUERY);
+    assert_non_null(strstr(err.msg, "1-1.tombstone: the file has changed"));
+}
+
+static void test_two_spellings_cause_no_reopening(void **state)
+{
+    static const char *const names[] = {"0000000001-1.tsm", "000000001-000000001.tsm"};
+    struct tsm_fs fs = tsm_fs_posix;
+    struct tsm_shard_files files;
+    (void)state;
+    for (size_t i = 0; i < 2; i++)
+        assert_int_equal(tsm_fs_link_or_copy(&fs, "tests/unit/golden/influxd-types.tsm",
+                                             in_temp(names[i]), NULL),
+                         TSM_OK);
+    assert_int_equal(tsm_shard_files_open(&fs, temp_dir, NULL, NULL, NULL, &files, NULL), TSM_OK);
+    fs.open = open_too_late;
+    assert_int_equal(tsm_shard_files_refresh(&fs, &files, NULL, NULL, NULL, NULL), TSM_OK);
+    assert_int_equal(files.n, 1);
+    tsm_shard_files_release(&files);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_two_spellings_cause_no_reopening, make_temp,
+                                        remove_temp),
         cmocka_unit_test_setup_teardown(test_order_and_leftovers, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_tombstones_lost_after_the_check, make_temp,
                                         remove_temp),

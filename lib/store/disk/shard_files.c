@@ -106,7 +106,9 @@ static void drop_vanished(struct tsm_shard_files *s, const struct tsm_shard_list
     size_t kept = 0;
     for (size_t i = 0; i < s->n; i++) {
         const struct tsm_data_file *f = tsm_shard_listing_find(l, s->files[i].name);
-        if (f && f->canonical)
+        while (f && !f->canonical) /* Other spellings of the name may come first. */
+            f = f + 1 < l->files + l->n ? f + 1 : NULL;
+        if (f && tsm_file_name_compare(f->name, s->files[i].name) == 0)
             s->files[kept++] = s->files[i];
         else
             forget(&s->files[i]);

@@ -155,7 +155,11 @@ int tsm_engine_wait_for_types(struct tsm_engine *e, const struct tsm_points *bat
 void tsm_engine_set_starting(struct tsm_engine *e, bool starting)
 {
     atomic_store(&e->starting, starting);
-    atomic_store(&e->started, !starting);
+}
+
+void tsm_engine_end_replay(struct tsm_engine *e)
+{
+    atomic_store(&e->started, true);
 }
 
 void tsm_engine_keep_old_types(struct tsm_engine *e, bool keep)

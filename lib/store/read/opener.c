@@ -15,13 +15,18 @@
 
 enum { MAX_LISTINGS = 10 };
 
-/* A tombstone file that is lost after the check causes no error when its data file is opened. */
+/* A tombstone file that is lost or cut after the check may cause no error when it is read. */
 static bool has_lost_tombstones(const struct tsm_shard_listing *l)
 {
     bool lost = false;
     for (size_t i = 0; i < l->n && l->verdict.id && !l->verdict.lack && !lost; i++) {
         char *path = l->files[i].tombstones ? tsm_tombstone_path(l->files[i].path) : NULL;
-        lost = path && !tsm_fs_exists(l->fs, path);
+        if (!path)
+            continue;
+        struct tsm_fs_stat st;
+        const char *name = path + (l->files[i].text - l->files[i].path);
+        const struct tsm_listed_file *listed = tsm_inventory_find(&l->inventory, name);
+        lost = l->fs->stat(l->fs->ctx, path, &st) < 0 || (listed && st.size != listed->size);
         tsm_free(path);
     }
     return lost;
