@@ -32,7 +32,7 @@ struct tsm_csv_keys {
     size_t time;      /* another column that could be the time, or TSM_CSV_NO_COLUMN */
     const char *zone; /* a zone whose clock change explains the remaining duplicates, or NULL */
     uint32_t line;    /* the sample's line with the first row that overwrites another */
-    uint32_t lines;   /* the number of lines whose rows were all compared */
+    uint32_t lines;   /* the last line of the sample that was checked for overwritten rows */
     uint64_t shared;  /* a bit mask of the fields common to rows that form one point together */
 };
 

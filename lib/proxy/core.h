@@ -21,7 +21,7 @@ struct tsm_proxy {
     void (*end_threads)(void *proxy), (*release)(void *proxy);
 };
 
-/* Adds the shared parts to p->service and p->backend. */
+/* Copies opt, and sets the routes and callbacks that cluster and mirror proxies have in common. */
 void tsm_proxy_init(struct tsm_proxy *p, const struct tsm_proxy_options *opt);
 int tsm_proxy_open_catalog(struct tsm_proxy *p, tsm_catalog_fn *ask, struct tsm_err *err);
 /* Starts the servers' write queues, and logs each nonempty spool folder that uses() rejects. */

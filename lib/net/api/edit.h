@@ -20,7 +20,7 @@ struct tsm_edit_request {
     const struct tsm_database *db;
     struct tsm_write_to to;
     struct tsm_str token; /* identifies the watch that guards this step, or that a new watch ends */
-    uint64_t number;      /* the sequence number of a write or removal in its watch, from 1 */
+    uint64_t number;      /* counts writes and removals, from 1, since `token` was issued */
     struct tsm_str body;
     /* The members below hold the parsed request. `step` decides which of them are set. */
     /* These measurements are to be watched. If there are none, no watch begins. */

@@ -13,10 +13,10 @@
 struct tsm_shard_index {
     struct tsm_shard **shards;
     size_t n;
-    struct tsm_shard **cover; /* the result of tsm_shard_index_cover() */
+    struct tsm_shard **cover; /* shards that together have all of a measurement's keys */
     size_t ncover;
 
-    struct tsm_shard_kind *kinds; /* one entry for each set of shards that have identical keys */
+    struct tsm_shard_kind *kinds; /* the shards, grouped where key digests exist and are equal */
     size_t nkinds;
     size_t *kind_of; /* each shard's index in kinds */
     size_t covered;  /* the number of calls of tsm_shard_index_cover() so far */

@@ -14,7 +14,7 @@
 #define TSM_HOLDER_EDIT "tsm-edit"
 
 bool tsm_holder_is_daemon(const char *holder);
-/* Works like tsm_lock_take(), but a tool also gets TSM_ELOCKED while the lock is reserved. */
+/* Works like tsm_lock_take(), but a tool also gets TSM_ELOCKED while a starting daemon waits. */
 int tsm_data_lock_take(const struct tsm_fs *fs, const char *path, const char *holder,
                        struct tsm_lock *lock, struct tsm_err *err);
 /* Reserves the lock for this daemon. Returns TSM_ELOCKED if another daemon has reserved it. */

@@ -29,8 +29,8 @@ struct tsm_meter_track { /* zero it before use */
     size_t n, cap;
     struct tsm_finder finder;
     struct tsm_arena wide;
-    int64_t from, to; /* a cached time range [from, to) that lies within cells[current] */
-    size_t current;   /* the cell last used, or SIZE_MAX if the condition excludes [from, to) */
+    int64_t from, to; /* the time range [from, to) in which `current` needs no new search */
+    size_t current;   /* an index of `cells`, or SIZE_MAX if the condition excludes [from, to) */
 };
 
 struct tsm_meter_worker { /* the scratch state of one thread */
