@@ -445,7 +445,7 @@ static int choose_files(const struct tsm_backup_run *r, struct tsm_manifest *m,
                            "%s: is a backup of another installation than %s: use an empty folder, "
                            "or --take-over",
                            r->to, r->from);
-    int rc = r->take_over ? TSM_OK : tsm_renewal_check_replaced(m, r->from, old, r->to, err);
+    int rc = r->take_over ? TSM_OK : tsm_renewal_check_replaced(m, old, r->to, err);
     if (rc == TSM_OK)
         rc = tsm_pin_check_complete(m, r->from, old, err);
     if (rc == TSM_OK)

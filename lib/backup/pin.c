@@ -633,41 +633,6 @@ bool tsm_pin_is_foreign(const struct tsm_manifest *m, const struct tsm_manifest 
     return before && before->n && before->meta.cluster_id != m->meta.cluster_id;
 }
 
-static int is_shard_file(void *unused, const char *name)
-{
-    (void)unused;
-    return tsm_inventory_is_name(name);
-}
-
-static int has_prefix(void *prefix, const char *name)
-{
-    return tsm_str_starts(tsm_str_of(name), tsm_str_of(prefix));
-}
-
-bool tsm_pin_is_orphan(const struct tsm_fs *fs, const struct tsm_manifest *m, const char *dir,
-                       const struct tsm_backup_file *f)
-{
-    struct tsm_database *db;
-    struct tsm_rp *rp;
-    struct tsm_shard_group *g;
-    if (!fs || !dir || tsm_backup_file_is_live(&m->meta, f))
-        return false;
-    /* The files of a shard that the catalog marks as deleted may still await their removal. */
-    bool deleted = tsm_meta_find_shard(&m->meta, f->shard, &db, &rp, &g) &&
-                   db == tsm_meta_database(&m->meta, f->db) && rp == tsm_meta_rp(db, f->rp);
-    char *folder = tsm_path_shard(dir, f->db, f->rp, f->shard);
-    char *found = tsm_path_join(dir, "raft/found/data");
-    char *aside = tsm_asprintf("%" PRIu64 ".unknown-", f->shard); /* as in engine_new_shard.c */
-    bool is = !deleted && fs->list(fs->ctx, folder, is_shard_file, NULL) > 0;
-    *strrchr(folder, '/') = '\0';
-    is = is || fs->list(fs->ctx, folder, has_prefix, aside) > 0 ||
-         fs->list(fs->ctx, found, has_prefix, aside) > 0;
-    tsm_free(aside);
-    tsm_free(found);
-    tsm_free(folder);
-    return is;
-}
-
 bool tsm_pin_lacks(const struct tsm_manifest *m, const char *dir, const struct tsm_manifest *before,
                    const struct tsm_backup_file *f)
 {

@@ -28,10 +28,6 @@ int tsm_pin_directory(const struct tsm_fs *fs, const char *dir, bool logs, struc
  * TSM_ENOTFOUND: a file without a link has changed since; another copy is needed. */
 int tsm_pin_copy(const struct tsm_fs *fs, const char *dir, struct tsm_str answer,
                  struct tsm_manifest *m, struct tsm_err *err);
-/* Returns true if f's shard is not live in m, but was not dropped either: dir still has its files,
- * in place or set aside. That happens after an older meta.db was put back. */
-bool tsm_pin_is_orphan(const struct tsm_fs *fs, const struct tsm_manifest *m, const char *dir,
-                       const struct tsm_backup_file *f);
 /* Sets m->replacement and m->lineages, once the files are pinned. */
 int tsm_pin_replacement(const struct tsm_fs *fs, const char *dir, struct tsm_manifest *m,
                         struct tsm_err *err);

@@ -295,29 +295,28 @@ int tsm_renewal_result(const struct tsm_manifest *m, struct tsm_err *err)
 }
 
 /* Why the source cannot know what has become of the shard's files in `before`; or NULL. */
-static const char *find_break(const struct tsm_manifest *m, const char *dir,
-                              const struct tsm_manifest *before, const struct tsm_backup_file *f)
+static const char *find_break(const struct tsm_manifest *m, const struct tsm_manifest *before,
+                              uint64_t shard)
 {
     struct tsm_str now, earlier;
     if (m->replacement && m->replacement != before->replacement)
         return "the folders of the data directory were replaced";
     if (!m->lineages.n || tsm_pin_is_foreign(m, before))
         return NULL;
-    if (f->shard > m->meta.max_shard_id || tsm_pin_is_orphan(m->fs, m, dir, f))
+    if (shard > m->meta.max_shard_id)
         return "meta.db was set back";
-    if (tsm_manifest_lineage(m, f->shard, &now) &&
-        tsm_manifest_lineage(before, f->shard, &earlier) && !tsm_lineage_descends(now, earlier))
+    if (tsm_manifest_lineage(m, shard, &now) && tsm_manifest_lineage(before, shard, &earlier) &&
+        !tsm_lineage_descends(now, earlier))
         return "their inventory was lost or set back";
     return NULL;
 }
 
-int tsm_renewal_check_replaced(const struct tsm_manifest *m, const char *dir,
-                               const struct tsm_manifest *before, const char *name,
-                               struct tsm_err *err)
+int tsm_renewal_check_replaced(const struct tsm_manifest *m, const struct tsm_manifest *before,
+                               const char *name, struct tsm_err *err)
 {
     for (size_t i = 0; before && i < before->n; i++) {
         const struct tsm_backup_file *own = &before->files[i], *f = counterpart(m, own);
-        const char *cause = f && is_copy_of(own, f) ? NULL : find_break(m, dir, before, own);
+        const char *cause = f && is_copy_of(own, f) ? NULL : find_break(m, before, own->shard);
         if (cause)
             return tsm_err_set(err, TSM_EEXISTS,
                                "the backup '%s' has files from before %s, such as %s of shard "

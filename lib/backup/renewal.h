@@ -32,9 +32,8 @@ int tsm_renewal_result(const struct tsm_manifest *m, struct tsm_err *err);
 /* Returns TSM_EEXISTS if m lacks files of the earlier backup `before` (may be NULL), and since that
  * backup the source's folders were replaced, or its catalog or an inventory was lost or rolled
  * back. */
-int tsm_renewal_check_replaced(const struct tsm_manifest *m, const char *dir,
-                               const struct tsm_manifest *before, const char *name,
-                               struct tsm_err *err);
+int tsm_renewal_check_replaced(const struct tsm_manifest *m, const struct tsm_manifest *before,
+                               const char *name, struct tsm_err *err);
 /* Returns a text, in m's arena, on what the backup `before` (may be NULL) loses when m replaces it,
  * or NULL if nothing is lost. Sets *notable if compaction alone is an unlikely cause. */
 const char *tsm_renewal_loss(struct tsm_manifest *m, const struct tsm_manifest *before,

@@ -51,7 +51,7 @@ int tsm_ship_pin_files(struct tsm_ship *s, struct tsm_manifest *m, struct tsm_er
     if (rc == TSM_OK)
         rc = tsm_pin_directory(s->fs, s->data, s->everything, m, err);
     if (rc == TSM_OK && !s->take_over)
-        rc = tsm_renewal_check_replaced(m, s->data, before, TSM_SHIP_FINISHED, err);
+        rc = tsm_renewal_check_replaced(m, before, TSM_SHIP_FINISHED, err);
     if (rc == TSM_OK)
         rc = tsm_ship_plan_renewal(s, before, m, err);
     if (rc == TSM_OK)

@@ -163,7 +163,7 @@ int tsm_ship_backup(struct tsm_ship *s, const char *name, struct tsm_err *err)
                          "use --take-over",
                          base, s->data);
     if (rc == TSM_OK && !s->take_over)
-        rc = tsm_renewal_check_replaced(&m, s->data, before, base, err);
+        rc = tsm_renewal_check_replaced(&m, before, base, err);
     for (const struct tsm_ship_list *l = s->lists; l && rc == TSM_OK; l = l->next)
         rc = tsm_pin_check_complete(&m, s->data, &l->m, err);
     if (rc == TSM_OK)

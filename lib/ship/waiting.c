@@ -10,7 +10,6 @@
  */
 #include <inttypes.h>
 
-#include "backup/pin.h"
 #include "base/time.h"
 #include "ship/impl.h"
 #include "base/banned.h"
@@ -65,18 +64,15 @@ int tsm_ship_note_release(struct tsm_ship *s, const struct tsm_backup_file *f,
 
 /* What the present meta.db says about a file of an earlier one. That of another installation, or
  * one from before the shard was made, says nothing. */
-static enum tsm_file_state reason_in_meta(const struct tsm_ship *s, const struct tsm_meta *then,
-                                          const struct tsm_manifest *m,
+static enum tsm_file_state reason_in_meta(const struct tsm_meta *then, const struct tsm_meta *now,
                                           const struct tsm_backup_file *f)
 {
-    const struct tsm_meta *now = &m->meta;
     struct tsm_database *db;
     struct tsm_rp *rp;
     struct tsm_shard_group *group;
     if (then->cluster_id != now->cluster_id || now->max_shard_id < then->max_shard_id ||
         (tsm_meta_find_shard(now, f->shard, &db, &rp, &group) && !group->deleted_at) ||
-        !tsm_meta_find_shard(then, f->shard, &db, &rp, &group) || !s->data ||
-        tsm_pin_is_orphan(s->fs, m, s->data, f))
+        !tsm_meta_find_shard(then, f->shard, &db, &rp, &group))
         return TSM_GONE_MISSING;
     db = tsm_meta_database(now, f->db);
     rp = db ? tsm_meta_rp(db, f->rp) : NULL;
@@ -88,7 +84,7 @@ static enum tsm_file_state find_reason(struct tsm_ship *s, const struct tsm_mani
                                        const struct tsm_manifest *now, const char *released,
                                        const struct tsm_backup_file *f)
 {
-    enum tsm_file_state reason = reason_in_meta(s, &then->meta, now, f);
+    enum tsm_file_state reason = reason_in_meta(&then->meta, &now->meta, f);
     if (reason != TSM_GONE_MISSING || !tsm_backup_file_is_live(&now->meta, f))
         return reason;
     if (strstr(released, released_line(s, f, TSM_GONE_DELETE)))
@@ -243,7 +239,7 @@ static int review(struct tsm_ship *s, struct tsm_ship_list *l, bool *empty, stru
         struct tsm_backup_file *f = &l->m.files[i];
         if (f->state == TSM_GONE_MISSING) {
             f->state = tsm_manifest_find_same(now, f) ? TSM_FILE_LOCAL
-                                                      : reason_in_meta(s, &l->m.meta, now, f);
+                                                      : reason_in_meta(&l->m.meta, &now->meta, f);
             if (f->state != TSM_GONE_MISSING)
                 start_grace(s, &l->m);
             changed |= f->state != TSM_GONE_MISSING;

@@ -292,24 +292,6 @@ has_logged() {
     renew 1 'inventory was lost or set back'
 }
 
-@test "shards that an older meta.db lacks do not count as dropped after further writes" {
-    weeks 0 1
-    cp data/meta/meta.db older
-    weeks 1 1
-    renew 0 ''
-    folder -d data --evict
-    cp older data/meta/meta.db
-    weeks 2 1
-    renew 1 'meta.db was set back'
-    ends 1 'meta.db was set back' folder -d data --evict
-    run folder -d data --evict --take-over --grace 0s
-    [[ $output == *'no known reason: 1'* ]]
-    mv data/data/db/autogen/2{,.unknown-1} # A daemon sets the folder aside like this.
-    run folder -d data --evict --grace 0s
-    [[ $output == *'no known reason: 1'* ]]
-    find pool -name '*.tsm' | grep autogen/2/
-}
-
 @test "a restored directory renews its backup, also after an accepted loss" {
     weeks 0 2
     weeks 0 1 other

@@ -68,12 +68,18 @@ put_back() {
     rm -r node0/meta/inventory/x/autogen/2 node0/data/x/autogen/3
     mkdir -p node0/wal/x/autogen/4 node0/data/x/autogen/5
     echo unknown >node0/wal/x/autogen/4/_00001.wal
-    run -0 ingest x 3000000000000000 2
-    [[ $output == *'x/autogen/2: unknown to meta.db'* ]]
-    [ "$(values x)" = 1,2 ]
-    tsm-inspect export node0/data/x/autogen/2 | grep value=8i
-    tsm-inspect export node0/data/x/autogen/5 | grep value=2i
-    grep unknown node0/wal/x/autogen/4/_00001.wal
+    for unknown in data/x/autogen/2 meta/inventory/x/autogen/3 wal/x/autogen/4; do
+        id=${unknown##*/}
+        cp node0/meta/meta.db before
+        run -1 ingest x "${id}0000000000000000" "$id"
+        [[ $output == *'unknown to meta.db'*'move away'*"$unknown"* ]]
+        cmp before node0/meta/meta.db
+        mv "node0/$unknown" .
+        ingest x "${id}0000000000000000" "$id"
+    done
+    ingest x 50000000000000000 5 # An empty folder may be a mount point.
+    [ "$(values x)" = 1,2,3,4,5 ]
+    tsm-inspect export 2 | grep value=8i
 }
 
 @test "a daemon moves unknown files out of a new shard's way, but not its own in a replay" {

@@ -2,8 +2,8 @@
  * store/engine/engine_new_shard.c: keeps a new shard from taking over files that the catalog does
  * not know, as after a restore of an older meta.db.
  *
- * A tool skips the ids of such files. A daemon moves the files away instead, because all members
- * and every replay of the raft log must assign the same ids, whatever their disks hold.
+ * A tool refuses the write. If it skipped the id, backups would take the unknown shard for dropped.
+ * A daemon moves the files away, because a committed entry must have the same effect on all members.
  */
 #include "store/engine/engine_impl.h"
 
@@ -64,12 +64,9 @@ int tsm_engine_prepare_new_shard(struct tsm_engine *e, const struct tsm_engine_p
     struct tsm_arena a = {0};
     const char *paths[PARTS];
     int rc = TSM_OK;
-    while (!e->daemon && is_occupied(e, p, &a, paths)) {
-        tsm_engine_warn(e, tsm_arena_printf(&a, "%s: unknown to meta.db, not served", paths[DATA]));
-        pthread_mutex_lock(&e->meta_mutex);
-        e->meta.max_shard_id++;
-        pthread_mutex_unlock(&e->meta_mutex);
-    }
+    if (!e->daemon && is_occupied(e, p, &a, paths))
+        rc = tsm_err_set(err, TSM_EIO, "put back the newer meta.db, or move away %s, %s and %s",
+                         paths[DATA], paths[WAL], paths[JOURNAL]);
     /* A replay creates shards a second time, and then meets their own files. */
     bool replays = !atomic_load(&e->started) || e->meta.max_shard_id < e->max_shard_id_seen;
     if (e->daemon && !replays && is_occupied(e, p, &a, paths))
@@ -77,5 +74,6 @@ int tsm_engine_prepare_new_shard(struct tsm_engine *e, const struct tsm_engine_p
             rc = tsm_fs_exists(e->fs, paths[i]) ? set_aside(e, paths[i], tops[i], &a, err) : TSM_OK;
     tsm_arena_release(&a);
     /* Other codes could make this member alone reject the entry. After TSM_EIO it is retried. */
-    return rc == TSM_OK ? rc : tsm_err_wrap(err, TSM_EIO, "unknown files block a new shard");
+    return rc == TSM_OK ? rc
+                        : tsm_err_wrap(err, TSM_EIO, "files unknown to meta.db block a new shard");
 }

@@ -83,16 +83,21 @@ def copy_directory(w, rng):
 
 @operation(sites=("directory",))
 def older_catalog(w, _rng):
-    """A meta.db that lacks the newest shard is put back, and writing goes on."""
+    """A meta.db that lacks the newest shard is put back. A tool refuses to reuse its id."""
     catalog = w.site.dir / "meta" / "meta.db"
     w.site.write("rewound", "autogen", "m v=1 1\n")
     older = catalog.read_bytes()
     w.site.write("rewound", "autogen", f"m v=2 {10**15}\n")
+    newer = catalog.read_bytes()
     catalog.write_bytes(older)
-    w.site.write("rewound", "autogen", f"m v=4 {2 * 10**15}\n")
-    options = "-d", w.site.dir, "-b", "rewound", "-f", "csv"
-    answer = w.machine.run("tsm-query", *options, "SELECT sum(v) FROM m").out
-    expect(answer.strip().endswith(",5"), "a new shard takes an unknown folder", answer)
+    options, point = ("-d", w.site.dir, "-b", "rewound"), f"m v=4 {2 * 10**15}\n"
+    path = w.machine.root / "rewound.lp"
+    path.write_text(point)
+    w.machine.run("tsm-ingest", *options, path, ok=(1,))
+    catalog.write_bytes(newer)
+    w.site.write("rewound", "autogen", point)
+    answer = w.machine.run("tsm-query", *options, "-f", "csv", "SELECT sum(v) FROM m").out
+    expect(answer.strip().endswith(",7"), "a new shard takes an unknown folder", answer)
     w.site.query("DROP DATABASE rewound")
     return True
 
