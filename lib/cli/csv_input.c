@@ -56,13 +56,12 @@ static void check_types(const struct tsm_program *p, struct tsm_str list)
     tsm_arena_release(&arena);
 }
 
-static struct tsm_csv_zone zone_of(const struct tsm_program *p, const char *text)
+static struct tsm_csv_zone zone_of(const struct tsm_program *p, struct tsm_csv_arguments *a)
 {
-    static struct tsm_csv_zones *zones; /* live as long as the program */
     struct tsm_csv_zone zone = {0};
     struct tsm_err err;
-    zones = zones ? zones : tsm_csv_zones_new();
-    if (text && tsm_csv_zone_option(zones, text, &zone, &err) != TSM_OK)
+    a->zones = tsm_csv_zones_new();
+    if (a->time_zone && tsm_csv_zone_option(a->zones, a->time_zone, &zone, &err) != TSM_OK)
         tsm_usage(p, "option --time-zone: %s", err.msg);
     return zone;
 }
@@ -119,7 +118,7 @@ static void check_unused(const struct tsm_program *p, const struct tsm_csv_argum
     }
 }
 
-void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_arguments *a,
+void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_arguments *a,
                              struct tsm_load_options *load)
 {
     struct tsm_csv_options *o = &load->csv_options;
@@ -155,7 +154,7 @@ void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_a
     o->nulls = tsm_str_of(a->null);
     o->time = tsm_str_of(a->time);
     o->times.format = a->time_format;
-    o->times.zone = zone_of(p, a->time_zone);
+    o->times.zone = zone_of(p, a);
     o->times.first_year = year_of(p, a->first_year);
     o->zone_column = tsm_str_of(a->time_zone_column);
     o->nanoseconds = load->csv;

@@ -13,6 +13,7 @@ struct tsm_csv_arguments {
         *time_format, *date_order, *first_year, *time_zone, *time_zone_column, *decimal, *null,
         *separator, *trim, *skip, *columns, *encoding, *line_end, *units, *short_rows, *long_rows,
         *skip_rows, *negative;
+    struct tsm_csv_zones *zones; /* owns the rules of time_zone until the program ends */
 };
 
 /* The rows for these options. Each program chooses the names of the first two. */
@@ -93,7 +94,7 @@ struct tsm_csv_arguments {
 
 /* Sets the format, the unit and csv_options of `load`, or ends the program. The caller has set the
  * paths and the database. */
-void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_arguments *a,
+void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_arguments *a,
                              struct tsm_load_options *load);
 
 /* Adds the fields of a measurement to `known`, and its tags if they are wanted. Empty: of all
