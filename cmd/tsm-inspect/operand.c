@@ -145,7 +145,7 @@ void tsm_operand_close(struct tsm_operand *o)
 {
     tsm_manifest_release(&o->folder);
     tsm_cluster_backup_release(&o->cluster);
-    tsm_server_copy_remove(&o->copy);
+    tsm_temp_dir_remove(&o->copy);
     tsm_client_free(o->client);
 }
 

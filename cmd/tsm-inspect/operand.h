@@ -9,7 +9,7 @@
 struct tsm_operand {
     const char *name; /* the path or URL, without a password */
     struct tsm_client *client;
-    struct tsm_server_copy copy;
+    struct tsm_temp_dir copy;
     struct tsm_cluster_backup cluster;
     struct tsm_manifest folder;     /* the last folder's manifest; only its catalog is used */
     const struct tsm_meta *catalog; /* NULL if the operand has no readable catalog */

@@ -1,13 +1,6 @@
 /* tsm-inspect/server_copy.c: an engine in a temporary directory takes the lines of the copier. */
 #include "tsm-inspect/server_copy.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
-#include <stdlib.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cli/asker.h"
@@ -136,59 +129,9 @@ static int copy_database(struct loader *l, struct tsm_str only, struct tsm_err *
     return rc;
 }
 
-/* ---- the directory --------------------------------------------------------------------------- */
-
-/* Another process waits for the end of the guard, which comes with that of this process at the
- * latest, and removes the directory then. */
-static int start_guard(const struct tsm_fs *fs, struct tsm_server_copy *copy, struct tsm_err *err)
-{
-    int ends[2];
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return tsm_err_sys(err, errno, "pipe");
-    copy->pid = fork();
-    if (copy->pid < 0) {
-        copy->pid = 0;
-        close(ends[0]);
-        close(ends[1]);
-        return tsm_err_sys(err, errno, "fork");
-    }
-    if (copy->pid == 0) {
-        char byte;
-        signal(SIGINT, SIG_IGN);
-        signal(SIGTERM, SIG_IGN);
-        signal(SIGHUP, SIG_IGN);
-        dup2(ends[0], STDIN_FILENO);
-        close_range(STDIN_FILENO + 1, ~0u, 0); /* nobody waits for our end of a pipe */
-        while (read(STDIN_FILENO, &byte, 1) < 0 && errno == EINTR)
-            continue;
-        _exit(tsm_fs_remove_tree(fs, copy->dir, NULL) == TSM_OK ? 0 : 1);
-    }
-    close(ends[0]);
-    copy->guard = ends[1];
-    return TSM_OK;
-}
-
-static int make_directory(const struct tsm_fs *fs, struct tsm_server_copy *copy,
-                          struct tsm_err *err)
-{
-    const char *below = getenv("TMPDIR");
-    char *path = tsm_asprintf("%s/tsm-inspect.XXXXXX", below && *below ? below : "/var/tmp");
-    if (!mkdtemp(path)) {
-        int rc = tsm_err_sys(err, errno, "%s", path);
-        tsm_free(path);
-        return rc;
-    }
-    copy->dir = path;
-    int rc = start_guard(fs, copy, err);
-    if (rc != TSM_OK)
-        rmdir(copy->dir);
-    return rc;
-}
-
 int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_str database,
                     struct tsm_str rp, struct tsm_selection *s, unsigned jobs,
-                    const struct tsm_damage *damage, struct tsm_server_copy *copy,
-                    struct tsm_err *err)
+                    const struct tsm_damage *damage, struct tsm_temp_dir *copy, struct tsm_err *err)
 {
     const struct tsm_copier_part only = {
         .condition = tsm_buf_view(&s->condition), .from = s->tmin, .to = s->tmax};
@@ -206,8 +149,7 @@ int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_st
                                          .memory = tsm_tool_memory() / 2,
                                          .jobs = jobs};
     struct tsm_names dbs = {0};
-    *copy = (struct tsm_server_copy){0};
-    int rc = make_directory(fs, copy, err);
+    int rc = tsm_temp_dir_create(fs, "tsm-inspect", copy, err);
     options.dir = copy->dir;
     if (rc != TSM_OK || (rc = tsm_engine_open(fs, &options, &l.engine, err)) != TSM_OK)
         return rc;
@@ -224,15 +166,4 @@ int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_st
     tsm_engine_close(l.engine);
     tsm_names_release(&dbs);
     return rc;
-}
-
-void tsm_server_copy_remove(struct tsm_server_copy *copy)
-{
-    if (copy->pid) {
-        close(copy->guard);
-        while (waitpid(copy->pid, NULL, 0) < 0 && errno == EINTR)
-            continue;
-    }
-    tsm_free(copy->dir);
-    *copy = (struct tsm_server_copy){0};
 }

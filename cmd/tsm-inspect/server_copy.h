@@ -6,24 +6,17 @@
 #define TSM_CMD_INSPECT_SERVER_COPY_H
 
 #include "cli/options.h"
+#include "cli/temp_dir.h"
 #include "net/client/client.h"
 #include "tsm-inspect/selection.h"
 
-/* A zeroed struct: no copy. */
-struct tsm_server_copy {
-    char *dir;
-    int guard; /* its end makes another process remove the directory */
-    pid_t pid; /* of that process; 0: none */
-};
-
 /* Copies the selected points of a database (empty: all but _internal) and policy (empty: all) into a new
- * directory below TMPDIR, or else /var/tmp. The caller removes it with tsm_server_copy_remove(),
+ * directory below TMPDIR, or else /var/tmp. The caller removes it with tsm_temp_dir_remove(),
  * also after an error. When this process is killed before that, the directory goes, too. Call this
  * before starting any thread. damage is told what cannot be read. */
 int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_str database,
                     struct tsm_str rp, struct tsm_selection *s, unsigned jobs,
-                    const struct tsm_damage *damage, struct tsm_server_copy *copy,
+                    const struct tsm_damage *damage, struct tsm_temp_dir *copy,
                     struct tsm_err *err);
-void tsm_server_copy_remove(struct tsm_server_copy *copy);
 
 #endif
