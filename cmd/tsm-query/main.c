@@ -1,4 +1,4 @@
-/* cmd/tsm-query/main.c: InfluxQL over a data directory or loose TSM files. */
+/* cmd/tsm-query/main.c: InfluxQL over a data directory, a server, TSM files or text files. */
 #include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
@@ -21,6 +21,8 @@
 #include "cli/options.h"
 #include "cli/server.h"
 #include "tsm-query/shell.h"
+#include "tsm-query/text_files.h"
+#include "influxql/parser.h"
 #include "result/writer.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/membership.h"
@@ -32,6 +34,8 @@ static struct {
     const char *format, *precision, *file, *index_version;
     bool pretty, no_header, exit_status, skip_corrupt, skip_missing, continuous, dry_run;
 } given;
+static struct tsm_csv_arguments input;
+static const char *input_options[TSM_OPTIONS_MAX]; /* their names, up to a NULL */
 
 static const struct tsm_option options[] = {
     TSM_OPT_DATA(&common),
@@ -75,29 +79,52 @@ static const struct tsm_option options[] = {
     TSM_OPT_SUMMARY(&common),
     TSM_OPT_QUIET(&common),
     TSM_OPT_VERBOSE(&common),
+    TSM_OPT_INPUT(&input, 0, "input-format", "input-precision"), /* These rows must be last. */
 };
 
 static const struct tsm_program program = {
     .name = "tsm-query",
-    .synopsis = "[OPTION]... ['QUERY'] [FILE.tsm]...",
-    .summary = "Run InfluxQL queries on a data directory, on TSM files, or on a server.",
+    .synopsis = "[OPTION]... ['QUERY'] [FILE]...",
+    .summary = "Run InfluxQL queries on a data directory, on files, or on a server.",
     .details = "QUERY holds one or more statements separated by ';'; '-' reads it from stdin.\n"
                "Without a query, an interactive shell starts on a terminal; type 'help' there.\n"
+               "FILE is a TSM file or whatever tsm-ingest reads; '-' is stdin. A table is a\n"
+               "measurement with the name of its file, or with the name stdin.\n"
                "\n"
                "examples:\n"
                "  tsm-query -b db 'SELECT max(use) FROM cpu WHERE time > now() - 1h GROUP BY dc'\n"
                "  tsm-query -b db -f csv 'SELECT * FROM cpu' | mlr --icsv --oxtab summary\n"
                "  tsm-query -b db -f line 'SELECT * FROM cpu' | tsm-ingest -b copy\n"
                "  tsm-query 'SHOW MEASUREMENTS' 000000001-000000001.tsm\n"
+               "  tsm-query --tags room 'SELECT max(co2) FROM air GROUP BY room' air.csv\n"
+               "  zcat x.lp.gz | tsm-query -f chart 'SELECT v FROM m' -\n"
                "  tsm-query -d DIR --run-continuous-queries\n"
                "  tsm-query -H http://127.0.0.1:8086 -b db 'SHOW MEASUREMENTS'\n"
                "\n"
-               "exit status: 0 done, 1 failed, 2 usage error or syntax, 4 no rows (with -e),\n"
-               "5 damage found, 75 the directory is locked, or the server does not answer\n",
+               "exit status: 0 done, 1 failed, 2 usage error or syntax, 3 lines of FILE were\n"
+               "rejected, 4 no rows (with -e), 5 damage found, 75 the directory is locked, or\n"
+               "the server does not answer\n",
     .options = options,
     .noptions = sizeof options / sizeof *options,
     .common = &common,
+    .newer = input_options,
 };
+
+static void list_input_options(void)
+{
+    for (size_t i = 0, n = 0; i < program.noptions; i++)
+        if (n || options[i].value == &input.format)
+            input_options[n++] = options[i].name;
+}
+
+/* Whether an argument or the program's own variable gives the option. */
+static bool is_named(char letter)
+{
+    for (size_t i = 0; i < program.noptions; i++)
+        if (options[i].letter == letter)
+            return common.named[i];
+    return false;
+}
 
 /* ---- the query's text ------------------------------------------------------------------------ */
 
@@ -126,20 +153,31 @@ static void read_query(const char *name, struct tsm_buf *text)
         close(fd);
 }
 
-/* The query into text; returns the operands behind it: the TSM files. */
+/* The query into text; returns the operands behind it: the files. */
 static char **take_query(char **operands, struct tsm_buf *text)
 {
-    if (given.file) {
-        read_query(given.file, text);
-        return operands;
-    }
-    if (!*operands)
+    const char *query = given.file ? given.file : *operands++;
+    if (!query)
         tsm_usage(&program, "no query given");
-    if (strcmp(*operands, "-") == 0)
-        read_query("-", text);
+    const bool is_stdin = strcmp(query, "-") == 0;
+    for (char **file = operands; is_stdin && *file; file++)
+        if (strcmp(*file, "-") == 0)
+            tsm_usage(&program, "standard input cannot hold both the query and the data");
+    if (given.file || is_stdin)
+        read_query(query, text);
     else
-        tsm_buf_puts(text, *operands);
-    return operands + 1;
+        tsm_buf_puts(text, query);
+    return operands;
+}
+
+/* Whether all operands are files. A valid query stays a query, even if a file has its name. */
+static bool lacks_query(char *const *operands)
+{
+    struct tsm_ast ast = {0};
+    bool lacks = !*operands || (strcmp(*operands, "-") != 0 && access(*operands, F_OK) == 0 &&
+                                tsm_parse_query(tsm_str_of(*operands), &ast, NULL) != TSM_OK);
+    tsm_ast_release(&ast);
+    return lacks;
 }
 
 /* ---- run ------------------------------------------------------------------------------------- */
@@ -149,6 +187,8 @@ struct run {
     struct tsm_result_options result;
     atomic_bool damaged; /* set by the threads of the query */
     uint64_t rows;
+    bool reads_text; /* the operands are text files */
+    struct tsm_text_files files;
 };
 
 static void on_damage(void *ctx, const char *message)
@@ -192,22 +232,21 @@ static int run_continuous(struct run *r, const struct tsm_asker *a, struct tsm_e
 }
 
 /* Why there is no answer, for somebody who reads along. */
-static void explain_nothing(struct tsm_asker *a, struct tsm_str text)
+static void explain_nothing(const struct run *r, struct tsm_asker *a, struct tsm_str text)
 {
     struct tsm_buf hints = {0};
     tsm_hint_names(a, text, &hints);
     for (char *line = tsm_buf_cstr(&hints), *end; (end = strchr(line, '\n')); line = end + 1)
         tsm_complain(&program, "%.*s", (int)(end - line), line);
+    if (r->reads_text && strstr(tsm_buf_cstr(&hints), "no measurement"))
+        tsm_text_files_list(&r->files, a, "measurements in the input", "SHOW MEASUREMENTS");
     tsm_buf_release(&hints);
 }
 
 /* A policy in the configuration file is a default for reading and writing, and limits no delete. */
 static bool names_policy(void)
 {
-    for (size_t i = 0; i < program.noptions; i++)
-        if (options[i].letter == 'p')
-            return common.named[i];
-    return false;
+    return is_named('p');
 }
 
 static int run_text(struct run *r, struct tsm_asker *a, struct tsm_str text, struct tsm_err *err)
@@ -240,8 +279,10 @@ static int run_text(struct run *r, struct tsm_asker *a, struct tsm_str text, str
         rc = rc == TSM_OK ? finish : rc;
     }
     if (rc == TSM_OK && r->rows == 0 && !lists &&
-        (common.verbose || (!common.quiet && isatty(STDERR_FILENO))))
-        explain_nothing(a, text);
+        (common.verbose || (!common.quiet && (r->reads_text || isatty(STDERR_FILENO)))))
+        explain_nothing(r, a, text);
+    if (rc == TSM_EQUERY && r->reads_text && strstr(err->msg, "database"))
+        tsm_text_files_list(&r->files, a, "databases in the input, for -b", "SHOW DATABASES");
     if (rc != TSM_OK)
         tsm_hint_error(a, err);
     tsm_buf_release(&limited);
@@ -258,7 +299,9 @@ static int run_shell(struct run *r, struct tsm_asker *a, atomic_bool *stop, stru
         .control = &control,
         .stop = stop,
         .names_policy = names_policy(),
-        .place = a->client ? tsm_client_name(a->client) : common.data,
+        .place = a->client        ? tsm_client_name(a->client)
+                 : a->options.dir ? a->options.dir
+                                  : a->options.files[0],
     };
     a->options.control = &control;
     return tsm_shell_run(&shell, err);
@@ -308,6 +351,9 @@ static int run_query(struct run *r, char **files, const struct tsm_buf *text, st
     atomic_bool stop = false;
     struct tsm_client_options client_options = {.stop = &stop};
     int rc = nfiles ? TSM_OK : tsm_server_client(&common, &client_options, &a.client, err);
+    if (r->reads_text)
+        rc = tsm_text_files_load(&r->files, text ? tsm_buf_view(text) : TSM_STR(""), &a.options,
+                                 err);
     if (a.client)
         a.settings = server_settings();
     if (rc == TSM_OK && nfiles == 0 && !a.client)
@@ -321,6 +367,7 @@ static int run_query(struct run *r, char **files, const struct tsm_buf *text, st
              : text           ? run_text(r, &a, tsm_buf_view(text), err)
                               : run_shell(r, &a, &stop, err);
     tsm_client_free(a.client);
+    tsm_scratch_close(&r->files.scratch);
     return rc;
 }
 
@@ -330,6 +377,8 @@ static int status_of(const struct run *r, int rc)
         return tsm_exit_status(rc);
     if (r->damaged)
         return TSM_EXIT_CORRUPT;
+    if (r->files.rejects.count)
+        return TSM_EXIT_REJECTED;
     return given.exit_status && r->rows == 0 ? TSM_EXIT_NOTHING : TSM_EXIT_OK;
 }
 
@@ -351,17 +400,19 @@ int main(int argc, char **argv)
      * Small ones do not go back one by one: that would cost a tenth of the time. */
     mallopt(M_MMAP_THRESHOLD, 1 << 20);
     mallopt(M_TRIM_THRESHOLD, 4 << 20);
+    list_input_options();
     int first = tsm_options_parse(&program, argc, argv);
     int64_t start = tsm_now();
-    struct run r = {0};
+    struct run r = {
+        .files = {.program = &program, .arguments = &input, .names_database = is_named('b')}};
     struct tsm_buf text = {0};
     struct tsm_err err = {0};
     if (given.continuous && argv[first])
         tsm_usage(&program, "--run-continuous-queries takes no query");
     if (given.continuous && given.dry_run)
         tsm_usage(&program, "option --dry-run does not know what continuous queries would do");
-    bool shell = !given.continuous && !given.file && !argv[first] && isatty(STDIN_FILENO) &&
-                 isatty(STDOUT_FILENO);
+    bool shell = !given.continuous && !given.file && lacks_query(argv + first) &&
+                 isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
     if (shell && given.dry_run)
         tsm_usage(&program, "option --dry-run needs a query");
     char **files = given.continuous || shell ? argv + first : take_query(argv + first, &text);
@@ -370,8 +421,13 @@ int main(int argc, char **argv)
 
     if (!common.host && !*files)
         common.data = tsm_foreign_follow(&program, common.data);
-    tsm_foreign_follow_all(&program, files);
-    tsm_foreign_refuse(&program, *files ? *files : common.host ? NULL : common.data);
+    r.reads_text = tsm_text_files_given(files);
+    if (!r.reads_text) {
+        for (const char **name = input_options; *name; name++)
+            tsm_option_idle(&program, *name, "no text file is read");
+        tsm_foreign_follow_all(&program, files);
+        tsm_foreign_refuse(&program, *files ? *files : common.host ? NULL : common.data);
+    }
     if (!*files && !common.host && common.data &&
         tsm_cluster_backup_is(&tsm_fs_posix, common.data)) {
         tsm_complain(

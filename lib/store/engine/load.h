@@ -63,6 +63,8 @@ struct tsm_load_options {
     /* Also gets the hint at the precision of line protocol. */
     void (*csv_news)(void *ctx, enum tsm_csv_news news, const char *message); /* may be NULL */
     bool limit_strings; /* format/string_limit.h */
+    /* A table is named after its file. This name is for input without one, and may be empty. */
+    struct tsm_str pipe_measurement;
     /* Of timestamps in line protocol: tsm_precision_unit(). Lines without a timestamp get the time
      * at which they were read, in whole units. */
     int64_t unit;

@@ -466,6 +466,8 @@ static int open_next(struct tsm_load_reader *r, bool *opened, struct tsm_err *er
     r->before_header = (tsm_load_names_csv(path, &r->stem) && r->opt->csv_by_name) || r->opt->csv;
     r->layout = (struct tsm_csv_layout){.most = r->opt->memory / COLUMN_BYTES};
     r->text = r->whole = r->nhead = 0;
+    if (!r->stem.n && r->opt->pipe_measurement.n)
+        r->stem = r->opt->pipe_measurement;
     r->from = (struct tsm_checkpoint_place){0};
     if (!r->opt->checkpoint)
         return TSM_OK;

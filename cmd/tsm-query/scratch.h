@@ -1,0 +1,35 @@
+/*
+ * tsm-query/scratch.h: a private storage engine that is loaded once and then only queried. It has
+ * no write-ahead log and never syncs. Points that exceed its memory spill to a temporary directory.
+ *
+ * Its shards are those that tsm-ingest would make, because answers depend on them: a field has one
+ * type in each shard, and SLIMIT and wildcards look at single shards.
+ */
+#ifndef TSM_CMD_QUERY_SCRATCH_H
+#define TSM_CMD_QUERY_SCRATCH_H
+
+#include "cli/temp_dir.h"
+#include "query/context/options.h"
+#include "store/engine/load.h"
+
+#define TSM_SCRATCH_READ_ONLY "input files cannot be changed: load them with tsm-ingest first"
+
+struct tsm_scratch {
+    struct tsm_fs fs;
+    struct tsm_temp_dir temp;
+    struct tsm_engine *engine;
+    struct tsm_backend backend;
+    struct tsm_str database, rp; /* for points whose file names no others */
+};
+
+/* Opens the engine with the memory (at least 32M), jobs, database and policy of `query`, and makes
+ * it the backend of `query`. Call this before starting any thread. */
+int tsm_scratch_open(struct tsm_scratch *s, struct tsm_query_options *query, struct tsm_err *err);
+/* Returns a target for a load that has neither a checkpoint nor a progress report. */
+struct tsm_load_target tsm_load_into_scratch(struct tsm_scratch *s);
+/* Ends the load, and lowers the memory limit of `query` if the points stay in memory. */
+int tsm_scratch_finish(struct tsm_scratch *s, struct tsm_query_options *query, struct tsm_err *err);
+/* Call this also after an error. A zeroed struct is allowed. */
+void tsm_scratch_close(struct tsm_scratch *s);
+
+#endif
