@@ -1,5 +1,5 @@
 /*
- * tsm-ingest: line protocol or CSV from files or stdin into a data directory or a server.
+ * tsm-ingest: line protocol, CSV or JSON from files or stdin into a data directory or a server.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -99,8 +99,8 @@ static const struct tsm_option options[] = {
 static const struct tsm_program program = {
     .name = "tsm-ingest",
     .synopsis = "[OPTION]... [FILE]...",
-    .summary = "Load line protocol or CSV into a data directory or a server. Without FILE, or\n"
-               "when FILE is -, read stdin. The input may be compressed.",
+    .summary = "Load line protocol, CSV or JSON lines into a data directory or a server. Without\n"
+               "FILE, or when FILE is -, read stdin. The input may be compressed.",
     .details = "examples:\n"
                "  tsm-ingest -d data -b home sensors.lp\n"
                "  zcat *.lp.gz | tsm-ingest -d data -b home --rejects bad.lp\n"
@@ -196,7 +196,7 @@ struct run {
     struct destination *to;
     struct tsm_checkpoint *checkpoint; /* NULL: none is kept */
     struct tsm_buf decided;            /* about the CSV file, until it has a rejected row */
-    bool like_csv;                     /* the first line of line protocol */
+    bool like_csv, like_json;          /* the first line of line protocol */
     bool lost_rows;                    /* of CSV, by a wrong guess */
 };
 
@@ -224,11 +224,13 @@ static void show_progress(void *ctx, const struct tsm_load_progress *p)
 static int reject(void *ctx, const struct tsm_load_reject *r, struct tsm_err *err)
 {
     struct run *run = ctx;
+    run->like_json |= !r->csv && r->line == 1 && r->text.n &&
+                      (r->text.p[0] == '{' || r->text.p[0] == '[');
     run->like_csv |= !r->csv && r->line == 1 && r->text.n && !memchr(r->text.p, '=', r->text.n) &&
                      (memchr(r->text.p, ',', r->text.n) || memchr(r->text.p, ';', r->text.n) ||
                       memchr(r->text.p, '\t', r->text.n));
     int rc = tsm_rejects_add(&run->rejects, r, err);
-    const bool advise = r->csv && opt.rejects && run->decided.len && !opt.common.quiet;
+    const bool advise = r->csv && !r->jsonl && opt.rejects && run->decided.len && !opt.common.quiet;
     if (advise && opt.csv.duplicates && strcmp(opt.csv.duplicates, "keep") == 0)
         tsm_complain(
             &program,
@@ -602,10 +604,12 @@ static int finish(struct run *run, const struct destination *d, struct tsm_load_
         if (status == TSM_EXIT_OK)
             status = TSM_EXIT_REJECTED;
     }
-    if (run->like_csv && st.rows == 0)
+    if (run->like_json && st.rows == 0)
+        tsm_complain(&program, "the input was read as line protocol; for JSON give -f jsonl");
+    else if (run->like_csv && st.rows == 0)
         tsm_complain(&program, "the input was read as line protocol; for CSV give -f csv");
     if (result->csv_database && !opt.common.quiet)
-        tsm_complain(&program, "no database was given (-b): CSV goes to '%s'",
+        tsm_complain(&program, "no database was given (-b): the input goes to '%s'",
                      result->csv_database);
     else if (tells() && (d->made_database || tsm_remote_writer_made_database(d->writer)))
         tsm_complain(&program, "created database '%s'", opt.common.database);

@@ -92,21 +92,22 @@ static void take_cell_options(const struct tsm_program *p, const struct tsm_csv_
             o->skip_rows = kind;
 }
 
-/* Whether some input may be CSV. */
-static bool check_inputs(const struct tsm_program *p, const struct tsm_load_options *load)
+/* Returns a bit for each format that some input may have. */
+static unsigned check_inputs(const struct tsm_program *p, const struct tsm_load_options *load)
 {
-    bool any = load->csv, named = load->npaths > 0;
+    struct tsm_str stem;
+    unsigned formats = 1u << tsm_load_format_of(load, "-", &stem);
+    bool named = load->npaths > 0;
     for (size_t i = 0; i < load->npaths; i++) {
-        struct tsm_str stem;
-        any |= tsm_load_names_csv(load->paths[i], &stem) && load->csv_by_name;
+        formats |= 1u << tsm_load_format_of(load, load->paths[i], &stem);
         named &= stem.n > 0;
     }
-    if (load->csv && !named && !load->database.n)
+    if ((load->csv || load->jsonl) && !named && !load->database.n)
         tsm_usage(p, "no database given (option --database)");
-    return any;
+    return formats;
 }
 
-static void check_unused(const struct tsm_program *p, const struct tsm_csv_arguments *a)
+static void check_unused(const struct tsm_program *p, const struct tsm_csv_arguments *a, bool jsonl)
 {
     const struct tsm_option *format = p->options;
     while (format->value != &a->format)
@@ -115,6 +116,8 @@ static void check_unused(const struct tsm_program *p, const struct tsm_csv_argum
         const char *const *value = p->options[i].value;
         if (strncmp(p->options[i].help, "csv:", 4) == 0 && value != &a->separator && *value)
             tsm_usage(p, "option --%s needs --%s csv", p->options[i].name, format->name);
+        if (strncmp(p->options[i].help, "csv, jsonl:", 11) == 0 && !jsonl && *value)
+            tsm_usage(p, "option --%s needs --%s csv or jsonl", p->options[i].name, format->name);
     }
 }
 
@@ -123,11 +126,13 @@ void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_argumen
 {
     struct tsm_csv_options *o = &load->csv_options;
     load->csv = a->format && strcmp(a->format, "csv") == 0;
+    load->jsonl = a->format && strcmp(a->format, "jsonl") == 0;
     load->csv_by_name = !a->format;
     o->times.unit = a->precision ? tsm_precision_unit(tsm_str_of(a->precision)) : 0;
     load->unit = o->times.unit ? o->times.unit : 1;
-    if (!check_inputs(p, load))
-        check_unused(p, a);
+    const unsigned formats = check_inputs(p, load);
+    if (!(formats >> TSM_LOAD_CSV & 1))
+        check_unused(p, a, formats >> TSM_LOAD_JSONL & 1);
     if (a->measurement && a->measurement_column)
         tsm_usage(p, "csv needs one of the options --measurement and --measurement-column");
     if (a->decimal && strcmp(a->decimal, ".") != 0 && strcmp(a->decimal, ",") != 0)

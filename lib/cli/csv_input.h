@@ -20,44 +20,49 @@ struct tsm_csv_arguments {
 /* clang-format off */
 #define TSM_OPT_INPUT(a, letter, format_name, precision_name) \
     {letter, format_name, TSM_OPT_CHOICE, "NAME", \
-     "input format (default: csv for *.csv, else line)", \
-     "line csv", NULL, &(a)->format}, \
+     "input format (default: csv for *.csv, jsonl for *.jsonl, else line)", \
+     "line csv jsonl", NULL, &(a)->format}, \
     {0, precision_name, TSM_OPT_CHOICE, "UNIT", "unit of integer timestamps (default ns)", \
      "ns us ms s m h", NULL, &(a)->precision}, \
     {0, "measurement", TSM_OPT_STRING, "NAME", \
-     "csv: measurement of all rows (default: the name of the file)", NULL, NULL, \
-     &(a)->measurement}, \
-    {0, "measurement-column", TSM_OPT_STRING, "NAME", "csv: column that holds the measurement", \
+     "csv, jsonl: measurement of all rows (default: the name of the file)", \
+     NULL, NULL, &(a)->measurement}, \
+    {0, "measurement-column", TSM_OPT_STRING, "NAME", \
+     "csv, jsonl: column that holds the measurement", \
      NULL, NULL, &(a)->measurement_column}, \
-    {0, "tags", TSM_OPT_NAMES, "NAMES", "csv: columns that are tags, separated by commas", NULL, \
-     NULL, &(a)->tags}, \
+    {0, "tags", TSM_OPT_NAMES, "NAMES", \
+     "csv, jsonl: columns that are tags, separated by commas", \
+     NULL, NULL, &(a)->tags}, \
     {0, "duplicates", TSM_OPT_CHOICE, "HOW", \
-     "csv: of rows with the same series and time, keep all (numbered by a tag) or the last", \
+     "csv, jsonl: of rows with the same series and time, keep all (numbered by a tag) or the " \
+     "last", \
      "keep last", NULL, &(a)->duplicates}, \
     {0, "fields", TSM_OPT_NAMES, "NAMES", \
-     "csv: columns that are fields, each as NAME or NAME:TYPE (default: all others)", NULL, NULL, \
-     &(a)->fields}, \
-    {0, "types", TSM_OPT_NAMES, "NAMES", "csv: types of some fields, each as NAME:TYPE", NULL, \
-     NULL, \
-     &(a)->types}, \
+     "csv, jsonl: columns that are fields, each as NAME or NAME:TYPE (default: all others)", \
+     NULL, NULL, &(a)->fields}, \
+    {0, "types", TSM_OPT_NAMES, "NAMES", \
+     "csv, jsonl: types of some fields, each as NAME:TYPE", \
+     NULL, NULL, &(a)->types}, \
     {0, "time", TSM_OPT_NAMES, "NAME", \
-     "csv: column of the times, or several, as DATE,CLOCK; now: the time at which a row is read", \
+     "csv, jsonl: column of the times, or several, as DATE,CLOCK; now: the time at which a row" \
+     " is read", \
      NULL, NULL, &(a)->time}, \
     {0, "time-format", TSM_OPT_STRING, "FORMAT", \
-     "csv: how times are written, e.g. '%d/%m/%Y %H:%M' (default: numbers and usual forms are " \
-     "recognised)", \
+     "csv, jsonl: how times are written, e.g. '%d/%m/%Y %H:%M' (default: numbers and usual " \
+     "forms are recognised)", \
      NULL, NULL, &(a)->time_format}, \
     {0, "date-order", TSM_OPT_CHOICE, "ORDER", \
-     "csv: order of day, month and year in dates like 03/04/24", "dmy mdy ymd", NULL, \
-     &(a)->date_order}, \
+     "csv, jsonl: order of day, month and year in dates like 03/04/24", \
+     "dmy mdy ymd", NULL, &(a)->date_order}, \
     {0, "first-year", TSM_OPT_STRING, "YEAR", \
-     "csv: the earliest year that two digits mean, and the year of dates without one", NULL, NULL, \
-     &(a)->first_year}, \
-    {0, "time-zone-column", TSM_OPT_STRING, "NAME", "csv: column that has the zone of each row", \
+     "csv, jsonl: the earliest year that two digits mean, and the year of dates without one", \
+     NULL, NULL, &(a)->first_year}, \
+    {0, "time-zone-column", TSM_OPT_STRING, "NAME", \
+     "csv, jsonl: column that has the zone of each row", \
      NULL, NULL, &(a)->time_zone_column}, \
     {0, "time-zone", TSM_OPT_STRING, "NAME", \
-     "csv: zone of times without an offset, e.g. Europe/Berlin, -04:00 or Local (default: " \
-     "as the file states, else UTC)", \
+     "csv, jsonl: zone of times without an offset, e.g. Europe/Berlin, -04:00 or Local " \
+     "(default: as the file states, else UTC)", \
      NULL, NULL, &(a)->time_zone}, \
     {0, "decimal", TSM_OPT_STRING, "CHAR", "csv: '.' or ',' before the fraction of a number", \
      NULL, \
@@ -66,8 +71,8 @@ struct tsm_csv_arguments {
      "csv: accounting reads (30) and 30- as -30 (default minus)", "minus accounting", NULL, \
      &(a)->negative}, \
     {0, "null", TSM_OPT_NAMES, "WORDS", \
-     "csv: words for a missing value, besides NaN, N/A, NULL and the like", NULL, NULL, \
-     &(a)->null}, \
+     "csv, jsonl: words for a missing value, besides NaN, N/A, NULL and the like", \
+     NULL, NULL, &(a)->null}, \
     {0, "units", TSM_OPT_NAMES, "NAMES", \
      "csv: units in the cells of some fields, each as NAME:UNIT", NULL, NULL, &(a)->units}, \
     {0, "separator", TSM_OPT_STRING, "CHAR", "csv: character between cells, tab, or blanks", NULL, \

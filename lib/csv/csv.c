@@ -2,31 +2,17 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "csv/json.h"
 #include "csv/series.h"
 #include "base/banned.h"
 
 /* ---- tables ---------------------------------------------------------------------------------- */
 
-static void free_table(struct tsm_csv_table *t)
-{
-    if (!t)
-        return;
-    tsm_map_release(&t->names);
-    tsm_map_release(&t->groups);
-    tsm_free(t->group);
-    tsm_arena_release(&t->arena);
-    tsm_free(t);
-}
-
 /* With the lock for writing. line: that of the header. */
 static int begin_table(struct tsm_csv *csv, struct tsm_str text, size_t at, struct tsm_str rows,
                        uint64_t line, struct tsm_err *err)
 {
-    struct tsm_csv_table *t = tsm_calloc(1, sizeof *t);
-    t->shape = csv->layout.shape;
-    t->encoding = csv->layout.encoding;
-    t->time = t->zone_column = t->measurement_column = TSM_CSV_NO_COLUMN;
-    t->tags_column = t->name_column = t->value_column = TSM_CSV_NO_COLUMN;
+    struct tsm_csv_table *t = tsm_csv_table_new(&csv->layout);
     int rc = tsm_csv_read_header(csv, t, text, at, rows, err);
     if (rc == TSM_OK)
         rc = tsm_csv_find_time(csv, t, rows, err);
@@ -35,12 +21,12 @@ static int begin_table(struct tsm_csv *csv, struct tsm_str text, size_t at, stru
         rc = tsm_csv_assign_roles(csv, t, rows, err);
     }
     if (rc != TSM_OK) {
-        free_table(t);
+        tsm_csv_table_free(t);
         return tsm_err_wrap(err, rc, "%s:%llu", csv->context.name, (unsigned long long)line);
     }
     if (csv->table && !t->maker)
         tsm_csv_tell(csv, TSM_CSV_HINT, line, "this line is the header of the rows below it");
-    free_table(csv->table);
+    tsm_csv_table_free(csv->table);
     csv->table = t;
     csv->tables++;
     return TSM_OK;
@@ -104,6 +90,8 @@ static int take_header(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t 
 
 void tsm_csv_parse(struct tsm_csv *csv, struct tsm_csv_part *part)
 {
+    if (csv->json)
+        return;
     pthread_rwlock_rdlock(&csv->lock);
     if (csv->table)
         tsm_csv_parse_rows(csv, part);
@@ -154,21 +142,7 @@ static void settle_points(struct tsm_csv *csv, struct tsm_csv_part *part, uint64
     const struct tsm_csv_note *notes = (const struct tsm_csv_note *)(void *)part->notes.data;
     for (size_t i = 0; i < part->points->n; i++) {
         struct tsm_point *p = &part->points->points[i];
-        if (notes[i].later == TSM_CSV_SKIPPED && !csv->told_of_skipped) {
-            tsm_csv_tell(csv, TSM_CSV_LOSS, line + p->line,
-                         "this local time does not exist, as clocks are put forward: such rows are "
-                         "stored beside that hour; is --time-zone right?");
-            csv->told_of_skipped = true;
-        }
-        csv->in_hour = notes[i].later > 0;
-        if (csv->in_hour) {
-            if (!csv->told_of_hour)
-                tsm_csv_tell(csv, TSM_CSV_LOSS, line + p->line,
-                             "this local time happens twice, as clocks are put back: the rows of a "
-                             "series are taken to be in order of time");
-            csv->told_of_hour = true;
-            tsm_csv_hour_settle(&csv->hour, p, notes[i].later);
-        }
+        tsm_csv_settle_local_time(csv, p, notes[i].later, line + p->line);
         struct tsm_csv_seen before;
         enum tsm_csv_repeat is = tsm_csv_note_row(&csv->repeats, notes[i].series, p->time,
                                                   notes[i].fields, notes[i].values, &before);
@@ -180,6 +154,8 @@ static void settle_points(struct tsm_csv *csv, struct tsm_csv_part *part, uint64
 int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
                    struct tsm_err *err)
 {
+    if (csv->json)
+        return tsm_jsonl_settle(csv->json, part, line, err);
     const struct tsm_csv_outcome *o = &part->outcome;
     int rc = holds(csv, o) ? TSM_OK : parse_again(csv, part, line, err);
     if (rc != TSM_OK)
@@ -258,6 +234,7 @@ struct tsm_csv *tsm_csv_open(const struct tsm_csv_options *opt, const struct tsm
     tsm_buf_str(&csv->sample, sample);
     csv->zones = tsm_csv_zones_new();
     read_lists(csv);
+    csv->json = layout->json ? tsm_jsonl_new(csv) : NULL;
     pthread_rwlock_init(&csv->lock, NULL);
     return csv;
 }
@@ -266,12 +243,14 @@ void tsm_csv_close(struct tsm_csv *csv)
 {
     if (!csv)
         return;
-    if (csv->table) {
+    if (csv->json) {
+        tsm_jsonl_close(csv->json);
+    } else if (csv->table) {
         tsm_csv_tell_losses(csv);
         tsm_csv_report_repeats(csv);
         tsm_csv_report_odd_lines(csv);
     }
-    free_table(csv->table);
+    tsm_csv_table_free(csv->table);
     release_sample(csv);
     tsm_buf_release(&csv->preface);
     tsm_map_release(&csv->types);

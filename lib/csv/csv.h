@@ -8,6 +8,8 @@
  * and the columns of a further header. So a piece of text is read in two steps, too. Any thread
  * parses it by what is decided so far. One thread settles the pieces in their order: it makes the
  * decisions that are due, and parses again what they concern.
+ *
+ * The same interface reads JSON lines (csv/json.h).
  */
 #ifndef TSM_CSV_CSV_H
 #define TSM_CSV_CSV_H

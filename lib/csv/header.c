@@ -1,4 +1,5 @@
 /* csv/header.c: makes the columns of a table, from its header and the annotations above it. */
+#include "base/alloc.h"
 #include "csv/table.h"
 #include "base/banned.h"
 
@@ -245,4 +246,25 @@ int tsm_csv_read_header(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
         t->maker = TSM_CSV_FLUX;
     tsm_csv_scan_end(&s);
     return rc;
+}
+
+struct tsm_csv_table *tsm_csv_table_new(const struct tsm_csv_layout *layout)
+{
+    struct tsm_csv_table *t = tsm_calloc(1, sizeof *t);
+    t->shape = layout->shape;
+    t->encoding = layout->encoding;
+    t->time = t->zone_column = t->measurement_column = TSM_CSV_NO_COLUMN;
+    t->tags_column = t->name_column = t->value_column = TSM_CSV_NO_COLUMN;
+    return t;
+}
+
+void tsm_csv_table_free(struct tsm_csv_table *t)
+{
+    if (!t)
+        return;
+    tsm_map_release(&t->names);
+    tsm_map_release(&t->groups);
+    tsm_free(t->group);
+    tsm_arena_release(&t->arena);
+    tsm_free(t);
 }

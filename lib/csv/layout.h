@@ -11,6 +11,7 @@ struct tsm_csv_layout {
     const char *wide; /* UTF-16; NULL: none */
     bool cr;          /* line ends */
     size_t most;      /* columns that there is memory for; 0: any number */
+    bool json;        /* true for JSON lines, which leave the following members zero */
 
     const char *encoding; /* of the text; NULL: UTF-8 */
     struct tsm_csv_shape shape;

@@ -178,6 +178,22 @@ static void add_units(const struct tsm_csv *csv, struct tsm_buf *out, struct tsm
     add_list(out, "units", list);
 }
 
+void tsm_csv_tell_json_decisions(struct tsm_csv *csv)
+{
+    const struct tsm_csv_table *t = csv->table;
+    struct tsm_buf out = {0}, tags = {0};
+    if (t)
+        add_time(csv, &out);
+    tsm_buf_str(&tags, csv->opt->tags);
+    for (size_t i = 0; t && i < t->ncolumns && !csv->opt->tags.n; i++)
+        if (t->columns[i].role == TSM_CSV_TAG)
+            tsm_csv_add_name(&tags, t->columns[i].name);
+    add_list(&out, "tags", &tags);
+    tsm_csv_tell(csv, TSM_CSV_DECIDED, 0, "--format jsonl%s", tsm_buf_cstr(&out));
+    tsm_buf_release(&out);
+    tsm_buf_release(&tags);
+}
+
 void tsm_csv_tell_decisions(struct tsm_csv *csv)
 {
     struct tsm_buf out = {0}, list = {0};

@@ -125,7 +125,7 @@ static struct tsm_str strip(struct tsm_str s, char suffix)
     return tsm_str(s.p, s.n - (s.p[s.n - 1] == suffix));
 }
 
-static bool read_plain(struct tsm_str s, struct tsm_field *f)
+bool tsm_csv_read_plain(struct tsm_str s, struct tsm_field *f)
 {
     return f->type == TSM_FLOAT      ? tsm_parse_float(s, &f->value.f)
            : f->type == TSM_INTEGER  ? tsm_parse_int(strip(s, 'i'), &f->value.i)
@@ -189,7 +189,7 @@ static enum reading read_amount(struct parsing *p, const struct tsm_csv_kind *k,
     struct tsm_str plain = tsm_str(number.text, number.n);
     if (scale.tens || scale.twos)
         return f->type == TSM_FLOAT && tsm_csv_scaled(plain, scale, &f->value.f) ? VALUE : WRONG;
-    return read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f)
+    return tsm_csv_read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f)
                ? check_digits(p, k, plain, f)
                : WRONG;
 }
@@ -209,11 +209,11 @@ static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k
     }
     if (f->type != TSM_BOOLEAN && make_plain(p, k, cell, &number)) {
         struct tsm_str plain = tsm_str(number.text, number.n);
-        if (read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f))
+        if (tsm_csv_read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f))
             return check_digits(p, k, plain, f);
     } else if (tsm_csv_is_null(p->csv, cell)) {
         return NO_VALUE;
-    } else if ((f->type != TSM_FLOAT && read_plain(cell, f)) ||
+    } else if ((f->type != TSM_FLOAT && tsm_csv_read_plain(cell, f)) ||
                (k->unit.n && !p->s.cause.len && tsm_csv_amount(cell, &amount) &&
                 read_amount(p, k, &amount, f) == VALUE)) {
         return VALUE;
@@ -251,19 +251,24 @@ static enum reading read_value(struct parsing *p, struct tsm_csv_kind *k, struct
     if (k->unmarked && tsm_csv_has_mark(cell))
         return UNDECIDED;
     if (cell.n && (k->point_by == '.' || k->type != TSM_FLOAT) && !p->csv->nnulls &&
-        read_plain(cell, f))
+        tsm_csv_read_plain(cell, f))
         return check_digits(p, k, cell, f);
     return read_unusual(p, k, cell, f);
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-static uint32_t hash_value(const struct tsm_field *f, const struct tsm_csv_column *c)
+uint32_t tsm_csv_hash_value(const struct tsm_field *f, uint64_t seed)
 {
     uint64_t value = f->type == TSM_STRING    ? tsm_hash(f->value.s)
                      : f->type == TSM_BOOLEAN ? f->value.b
                                               : f->value.u;
-    uint32_t hash = (uint32_t)tsm_csv_mix(c->bit * UINT64_C(0xd6e8feb86659fd93), value);
+    return (uint32_t)tsm_csv_mix(seed, value);
+}
+
+static uint32_t hash_value(const struct tsm_field *f, const struct tsm_csv_column *c)
+{
+    uint32_t hash = tsm_csv_hash_value(f, c->bit * UINT64_C(0xd6e8feb86659fd93));
     return f->type == TSM_STRING || c->label ? hash : hash & ~(uint32_t)TSM_CSV_LABEL_BITS;
 }
 

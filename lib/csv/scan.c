@@ -73,7 +73,7 @@ static bool fault(struct tsm_csv_scan *s, const char *what, struct tsm_str text)
     return false;
 }
 
-static bool read_time(struct tsm_csv_scan *s)
+bool tsm_csv_scan_time(struct tsm_csv_scan *s)
 {
     const struct tsm_csv_table *t = s->table;
     const char *cause = "";
@@ -139,7 +139,7 @@ static bool read_row(struct tsm_csv_scan *s, struct tsm_str *text)
         s->cells[n] = tsm_str(text->p, 0);
     for (size_t i = 0; t->guarded && i < n; i++)
         s->cells[i] = tsm_csv_unguard(s->cells[i]);
-    return (!t->presets || tsm_csv_follow_annotations(s)) && read_time(s);
+    return (!t->presets || tsm_csv_follow_annotations(s)) && tsm_csv_scan_time(s);
 }
 
 static bool is_blank(struct tsm_str record, char separator)

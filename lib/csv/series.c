@@ -6,8 +6,6 @@
 #include "base/alloc.h"
 #include "base/banned.h"
 
-#define NUMBER_TAG "duplicate"
-
 /* The option for the tags that the table has, and for further columns. Nothing without those. */
 static void add_tags(const struct tsm_csv_table *t, const bool *further, struct tsm_buf *out)
 {
@@ -130,7 +128,7 @@ static int refuse(const struct tsm_csv_table *t, const struct tsm_csv_keys *keys
     return rc;
 }
 
-static void make_tags(struct tsm_csv *csv, struct tsm_csv_table *t, const bool *columns)
+void tsm_csv_make_tags(struct tsm_csv *csv, struct tsm_csv_table *t, const bool *columns)
 {
     for (size_t i = 0; i < t->ncolumns; i++) {
         struct tsm_csv_column *c = &t->columns[i];
@@ -215,7 +213,7 @@ static int compare_with_earlier_files(const struct tsm_csv *csv, struct tsm_csv_
 /* The tag that numbers rows must not be a column. */
 static void name_number_tag(struct tsm_csv_table *t)
 {
-    t->number_tag = NUMBER_TAG;
+    t->number_tag = TSM_CSV_NUMBER_TAG;
     while (tsm_csv_column(t, tsm_str_of(t->number_tag)))
         t->number_tag = tsm_arena_printf(&t->arena, "%s_", t->number_tag);
 }
@@ -245,7 +243,7 @@ int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
     t->shared = keys.shared;
     t->cleared = csv->table ? 0 : csv->layout.lines + (keys.lines < v.lines ? keys.lines : v.lines);
     if (keys.verdict == TSM_CSV_SURE && !(tsm_csv_lacks_time(t) && t->guessed))
-        make_tags(csv, t, keys.columns);
+        tsm_csv_make_tags(csv, t, keys.columns);
     else if (keys.verdict && t->guessed && !csv->table)
         rc = refuse(t, &keys, keys.line <= v.lines ? csv->layout.lines + keys.line : 0, err);
     if (rc == TSM_OK && csv->context.samples && t->guessed && !csv->table && has_constants(t, true))

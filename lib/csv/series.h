@@ -56,6 +56,10 @@ int tsm_csv_probe(const struct tsm_csv *csv, const struct tsm_csv_table *t, int6
 
 /* ---- series.c ---- */
 
+#define TSM_CSV_NUMBER_TAG "duplicate" /* numbers the rows of --duplicates keep */
+
+/* Turns the marked columns into tags, and tells the user. */
+void tsm_csv_make_tags(struct tsm_csv *csv, struct tsm_csv_table *t, const bool *columns);
 /* Turns fields into tags where rows would otherwise overwrite each other. All columns must have a
  * role already. Returns TSM_EUSAGE if the user must decide by an option. */
 int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,

@@ -136,6 +136,7 @@ struct tsm_csv {
     size_t nnulls;
     struct tsm_map types;
     struct tsm_csv_zones *zones;
+    struct tsm_jsonl *json; /* NULL unless the input is JSON lines */
     struct tsm_arena arena;
 
     pthread_rwlock_t lock;       /* parsers read these three, and the kinds */
@@ -202,6 +203,8 @@ void tsm_csv_scan_begin(struct tsm_csv_scan *s, const struct tsm_csv_table *t, s
                         struct tsm_arena *a);
 /* Passes over empty rows, and over the same header. */
 enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s);
+/* Reads the time from s->cells. On failure it appends to s->cause. */
+bool tsm_csv_scan_time(struct tsm_csv_scan *s);
 /* The key of the row in tsm_csv_table.groups; valid until the next call. */
 struct tsm_str tsm_csv_scan_group(struct tsm_csv_scan *s);
 void tsm_csv_scan_end(struct tsm_csv_scan *s);
@@ -247,6 +250,8 @@ bool tsm_csv_follow_annotations(struct tsm_csv_scan *s);
 
 /* ---- header.c, time_column.c, roles.c: make a table, in this order ---- */
 
+struct tsm_csv_table *tsm_csv_table_new(const struct tsm_csv_layout *layout);
+void tsm_csv_table_free(struct tsm_csv_table *t);
 /* `at` is where the header's record begins in text. */
 int tsm_csv_read_header(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str text,
                         size_t at, struct tsm_str rows, struct tsm_err *err);
@@ -283,8 +288,17 @@ unsigned tsm_csv_null_bit(const struct tsm_csv *csv, struct tsm_str cell);
 /* Appends the usual words that were met, separated by commas. */
 void tsm_csv_nulls_seen(const struct tsm_csv *csv, struct tsm_buf *out);
 
+/* ---- hour.c ---- */
+
+/* Handles a local time that a clock change skips or repeats. `later` is from tsm_csv_time(). */
+void tsm_csv_settle_local_time(struct tsm_csv *csv, struct tsm_point *p, int64_t later,
+                               uint64_t line);
+
 /* ---- rows.c ---- */
 
+/* Parses non-empty text as a number or boolean of f->type. */
+bool tsm_csv_read_plain(struct tsm_str s, struct tsm_field *f);
+uint32_t tsm_csv_hash_value(const struct tsm_field *f, uint64_t seed);
 /* Parses part->text by the present table, and sets part->outcome. */
 void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part);
 
@@ -296,6 +310,7 @@ void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str va
 void tsm_csv_add_name(struct tsm_buf *list, struct tsm_str name);
 void tsm_csv_add_time_columns(const struct tsm_csv_table *t, struct tsm_buf *out); /* --time */
 void tsm_csv_tell_decisions(struct tsm_csv *csv);
+void tsm_csv_tell_json_decisions(struct tsm_csv *csv);
 void tsm_csv_tell_losses(struct tsm_csv *csv);
 
 #endif

@@ -257,7 +257,7 @@ static int find(struct tsm_csv_time_sample *s, struct tsm_err *err)
     int rc = opt->time.n ? take_given(t, opt->time, err) : TSM_OK;
     if (!opt->time.n)
         choose(s);
-    if (!opt->time.n && t->time == TSM_CSV_NO_COLUMN) {
+    if (!opt->time.n && t->time == TSM_CSV_NO_COLUMN && !s->csv->json) {
         t->time_guess = tsm_arena_str(&t->arena, tsm_str_of(guess(s)));
         tsm_csv_tell(s->csv, TSM_CSV_LOSS, 0,
                      "no column resembles a time, so the rows get that of their arrival; name a "

@@ -32,7 +32,7 @@ rows() {
 @test "a file needs no option: its name gives the measurement and the database" {
     printf 'Datum;Wert\n05.03.2024;1,5\n' | gzip >Power.CSV.gz
     TSM_DB='' run tsm-ingest Power.CSV.gz
-    [[ $status -eq 0 && $output == *"CSV goes to 'Power'"* ]]
+    [[ $status -eq 0 && $output == *"the input goes to 'Power'"* ]]
     [ "$(stored Power)" = 'Power Wert=1.5 1709596800000000000' ]
 }
 

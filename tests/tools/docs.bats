@@ -164,6 +164,14 @@ start_group() {
     as_written <<<"ready -H http://a:8086 --voters 3"
 }
 
+@test "docs/json.md: the example stores the point that the page shows" {
+    local point
+    open_page json.md
+    follow
+    point=$(tsm-query -b home -f line 'SELECT * FROM climate GROUP BY *')
+    grep -F "stores \`$point\`" "$root/docs/json.md"
+}
+
 @test "docs/replication.md: start, failover, replace, remove, recover" {
     start_group
     follow 'raft-address d'

@@ -82,6 +82,8 @@ struct load {
 static void add_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
 {
     struct batch *b = ctx;
+    if (b->nrejects && b->rejects[b->nrejects - 1].line == line)
+        return; /* A line of JSON may hold many points. */
     TSM_GROW(b->rejects, b->nrejects + 1, b->caprejects);
     b->rejects[b->nrejects++] = (struct reject){line, text, b->causes.len};
     tsm_buf_add(&b->causes, cause, strlen(cause) + 1);
@@ -242,6 +244,7 @@ static int report_rejects(struct load *l, struct batch *b, struct tsm_err *err)
             .text = b->rejects[i].text,
             .cause = (const char *)b->causes.data + b->rejects[i].cause,
             .csv = b->piece.csv != NULL,
+            .jsonl = b->piece.csv && b->piece.file->format == TSM_LOAD_JSONL,
             .header = b->piece.csv ? tsm_csv_header(b->piece.csv) : header,
         };
         rc = l->opt->reject(l->opt->ctx, &r, err);

@@ -17,6 +17,7 @@ struct tsm_load_reject {
     struct tsm_str text; /* as it was written, without its end; p NULL: too long to keep */
     const char *cause;   /* influxd's message */
     bool csv;            /* else line protocol, which may have comments */
+    bool jsonl;          /* the line is JSON; `csv` is set, too */
     /* What must be written before the line so that it can be loaded again: the header of a CSV
      * file, or comments that name the database and policy (format/import_line.h). May be empty. */
     struct tsm_str header;
@@ -52,8 +53,8 @@ struct tsm_load_options {
      * (format/import_line.h). Without one, CSV goes to a database that has the name of the first
      * such file. */
     struct tsm_str database, rp;
-    bool csv;
-    /* Also without `csv`, a file is CSV when its name says so and it has no line protocol. */
+    bool csv, jsonl; /* at most one is set; the members for CSV also apply to JSON lines */
+    /* Without these, a file has the format that its name says, unless it has line protocol. */
     bool csv_by_name;
     struct tsm_csv_options csv_options;
     /* Calls tsm_csv_known_add() for the names in a measurement; if that is empty, in all. The
@@ -100,9 +101,12 @@ struct tsm_load_result {
     char *csv_database; /* where CSV went for want of a database; else NULL */
 };
 
-/* Whether the name ends in .csv or .tsv, before a suffix of compression. *stem: the name without
- * its folders and suffixes. */
-bool tsm_load_names_csv(const char *path, struct tsm_str *stem);
+enum tsm_load_format { TSM_LOAD_LINE, TSM_LOAD_CSV, TSM_LOAD_JSONL };
+
+/* Returns the format that the options or the file's suffix suggest. *stem: the name without its
+ * folders and suffixes. */
+enum tsm_load_format tsm_load_format_of(const struct tsm_load_options *opt, const char *path,
+                                        struct tsm_str *stem);
 
 /* Writes all points; afterwards the caller syncs the target. *result is filled also after a
  * failure. */

@@ -65,19 +65,23 @@ static bool cut_suffix(struct tsm_str *name, const char *suffix)
     return has;
 }
 
-bool tsm_load_names_csv(const char *path, struct tsm_str *stem)
+enum tsm_load_format tsm_load_format_of(const struct tsm_load_options *opt, const char *path,
+                                        struct tsm_str *stem)
 {
     const char *slash = strrchr(path, '/');
     struct tsm_str name = tsm_str_of(slash ? slash + 1 : path);
     (void)(cut_suffix(&name, ".gz") || cut_suffix(&name, ".lz4") || cut_suffix(&name, ".zst") ||
            cut_suffix(&name, ".xz") || cut_suffix(&name, ".bz2"));
     bool csv = cut_suffix(&name, ".csv") || cut_suffix(&name, ".tsv");
-    (void)(csv || cut_suffix(&name, ".txt"));
+    bool json = !csv && (cut_suffix(&name, ".jsonl") || cut_suffix(&name, ".ndjson"));
+    (void)(csv || json || cut_suffix(&name, ".txt") || (opt->jsonl && cut_suffix(&name, ".json")));
     /* What a shell makes of <(command) has no name of its own. */
     *stem = is_stdin(path) || strncmp(path, "/dev/fd/", 8) == 0 || strcmp(path, "/dev/stdin") == 0
                 ? TSM_STR("")
                 : name;
-    return csv;
+    if (opt->jsonl || (json && opt->csv_by_name))
+        return TSM_LOAD_JSONL;
+    return opt->csv || (csv && opt->csv_by_name) ? TSM_LOAD_CSV : TSM_LOAD_LINE;
 }
 
 static void describe(void *reader, struct tsm_str measurement, struct tsm_csv_known *known)
@@ -314,6 +318,10 @@ static int go_on(struct tsm_load_reader *r, struct tsm_err *err)
 
 static size_t whole_records(const struct tsm_load_reader *r, struct tsm_str text)
 {
+    if (r->layout.json) {
+        const char *last = text.n ? memrchr(text.p, '\n', text.n) : NULL;
+        return last ? (size_t)(last + 1 - text.p) : 0;
+    }
     return r->layout.shape.separator ? tsm_csv_records(&r->layout.shape, text)
                                      : tsm_line_records(text);
 }
@@ -408,9 +416,16 @@ static int read_header(struct tsm_load_reader *r, struct tsm_err *err)
     if (read == TSM_OK && !eof && r->carry.len == before)
         return TSM_OK;
     bool complete = eof && !r->stopped;
-    if (!r->opt->csv && has_line_protocol(tsm_buf_view(&r->carry))) {
+    if (!r->opt->csv && !r->opt->jsonl && has_line_protocol(tsm_buf_view(&r->carry))) {
         r->before_header = false;
         return go_on(r, err);
+    }
+    if (r->file->format == TSM_LOAD_JSONL) {
+        r->layout.json = true;
+        r->before_header = false;
+        if (r->stopped && r->opt->checkpoint)
+            tsm_buf_reset(&r->carry);
+        return r->carry.len ? begin_csv(r, tsm_buf_view(&r->carry), complete, err) : read;
     }
     struct tsm_str text = whole_lines(r, complete);
     struct tsm_err cause;
@@ -463,7 +478,8 @@ static int open_next(struct tsm_load_reader *r, bool *opened, struct tsm_err *er
     f->name = tsm_arena_str(&r->arena, tsm_str_of(name)).p;
     f->next = r->files;
     r->files = r->file = f;
-    r->before_header = (tsm_load_names_csv(path, &r->stem) && r->opt->csv_by_name) || r->opt->csv;
+    f->format = tsm_load_format_of(r->opt, path, &r->stem);
+    r->before_header = f->format != TSM_LOAD_LINE;
     r->layout = (struct tsm_csv_layout){.most = r->opt->memory / COLUMN_BYTES};
     r->text = r->whole = r->nhead = 0;
     if (!r->stem.n && r->opt->pipe_measurement.n)

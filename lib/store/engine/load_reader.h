@@ -10,9 +10,10 @@
 /* An input file; it lives as long as the reader. */
 struct tsm_load_file {
     const char *name;
-    struct tsm_csv *csv; /* NULL: line protocol; or the writer is done with it */
-    struct tsm_str path; /* absolute; empty without a checkpoint */
-    uint64_t lines;      /* before the text: the header, and lines that were loaded earlier */
+    enum tsm_load_format format; /* as the options and the name suggest */
+    struct tsm_csv *csv;         /* NULL: line protocol; or the writer is done with it */
+    struct tsm_str path;         /* absolute; empty without a checkpoint */
+    uint64_t lines; /* before the text: the header, and lines that were loaded earlier */
     /* for the text that follows, as an earlier run has found; empty: none */
     struct tsm_str database, rp;
     struct tsm_load_file *next;

@@ -1,5 +1,6 @@
 """Writes, deletes, policies and compaction."""
 
+import json
 import time
 from datetime import UTC, datetime
 
@@ -115,6 +116,10 @@ def load_csv(w, rng):
     when = datetime.fromtimestamp(key.time // SECOND, UTC).strftime("%d.%m.%Y;%H:%M:%S")
     text = f"Export\r\n\r\nDate;Time;host;i;s\r\n{when};{tags['host']}; {n};grüße\r\n"
     path.write_bytes(text.encode(rng.choice(("utf-8-sig", "utf-16", "cp1252"))))
+    if n % 3 == 0:  # the same row as JSON
+        path = path.with_suffix(".jsonl")
+        row = {"time": when.replace(";", " "), "host": tags["host"], "i": n, "s": "grüße"}
+        path.write_text(json.dumps(row))
     place = ["-d", w.site.dir, "-b", key.db, "-p", key.rp]
     w.machine.run("tsm-ingest", *place, "--measurement", name, path)
     w.model.points |= parse(f'{key.series} s="grüße",i={n}i {key.time}\n', key.db, key.rp)

@@ -1,0 +1,52 @@
+/* csv/json_object.h: parses a line of JSON, and flattens its objects into named values. */
+#ifndef TSM_CSV_JSON_OBJECT_H
+#define TSM_CSV_JSON_OBJECT_H
+
+#include "base/arena.h"
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/map.h"
+#include "codec/values.h"
+
+enum { TSM_JSONL_DEPTH = 32 }; /* the deepest nesting of objects and arrays */
+
+/* The top-level objects "tags" and "fields" are sections: their keys get no prefix. */
+enum tsm_jsonl_section { TSM_JSONL_TOP, TSM_JSONL_TAGS, TSM_JSONL_FIELDS, TSM_JSONL_SECTIONS };
+
+/* A value other than null. */
+struct tsm_jsonl_member {
+    struct tsm_str name; /* the keys and array indexes that lead to the value, joined by '_' */
+    struct tsm_str text; /* a decoded string, or a number or boolean as it was written */
+    enum tsm_type type;  /* TSM_STRING, TSM_BOOLEAN, or TSM_FLOAT for any number */
+    enum tsm_jsonl_section section;
+};
+
+/* An object holds the values of one point. */
+struct tsm_jsonl_object {
+    struct tsm_jsonl_member *members;
+    size_t n, cap;
+    struct tsm_map names[TSM_JSONL_SECTIONS];
+};
+
+/* A line has one object, several if it is a batch of Telegraf, or none if it is blank. */
+struct tsm_jsonl_line {
+    struct tsm_jsonl_object *objects;
+    size_t n, cap;
+    struct tsm_arena arena;
+};
+
+/* Removes the first line from the text, and returns it without its line ending. */
+struct tsm_str tsm_jsonl_take_line(struct tsm_str *text);
+/* Replaces the contents of *line, which starts zeroed. `most` limits the number of values, unless
+ * it is 0. After TSM_EPARSE the line has no objects. */
+int tsm_jsonl_parse(struct tsm_jsonl_line *line, struct tsm_str text, size_t most,
+                    struct tsm_err *err);
+void tsm_jsonl_line_release(struct tsm_jsonl_line *line);
+
+/* Both return NULL if there is no such member. The second tries the sections in their order. */
+const struct tsm_jsonl_member *tsm_jsonl_get(const struct tsm_jsonl_object *o,
+                                             enum tsm_jsonl_section section, struct tsm_str name);
+const struct tsm_jsonl_member *tsm_jsonl_find(const struct tsm_jsonl_object *o,
+                                              struct tsm_str name);
+
+#endif

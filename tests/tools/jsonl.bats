@@ -1,0 +1,156 @@
+#!/usr/bin/env bats
+# tests/tools/jsonl.bats: how tsm-ingest reads JSON lines.
+bats_require_minimum_version 1.5.0
+load both_ways
+load ../lib/testbed
+
+setup() {
+    enter_test
+    export TSM_DATA=data TSM_DB=db
+}
+
+# objects MEMBERS...: writes m.jsonl. Its lines are a second apart, and begin at the time $T.
+T=1700000000000000000
+objects() {
+    local members second=${T:0:10}
+    for members; do
+        printf '{"ts":%d,%s}\n' $((second++)) "$members"
+    done >m.jsonl
+}
+
+# has MEASUREMENT LINE...: checks all its points. Times are compared if the lines end in one.
+has() {
+    local strip='s/ [0-9]*$//'
+    [[ ! $2 =~ \ [0-9]+$ ]] || strip=
+    diff <(tsm-query -f line "SELECT * FROM $1 GROUP BY *" | sed "$strip") <(printf '%s\n' "${@:2}")
+}
+
+@test "the output of tsm-query loads again, with exact times" {
+    local points=('a,h=x\ y b=true,s="N/A",v=1.5 1700000000000000001' 'b s="7" 5')
+    printf '%s\n' "${points[@]}" | tsm-ingest -b first
+    tsm-query -b first -f jsonl 'SELECT * FROM a, b GROUP BY *' | gzip >rows.NDJSON.gz
+    tsm-ingest rows.NDJSON.gz
+    has a,b "${points[@]}"
+    run -3 tsm-ingest <rows.NDJSON.gz
+    [[ $output == *'for JSON give -f jsonl'* ]]
+}
+
+@test "Telegraf's metrics load singly and in batches, and may complete each other" {
+    local rest='"name":"disk","tags":{"name":"sda"},"timestamp":1700000000}'
+    printf '{"fields":{"a":1},%s\n{"metrics":[{"fields":{"b":2},%s,{"fields":{"c":3},%s]}' \
+        "$rest" "$rest" "$rest" | tsm-ingest -f jsonl
+    has disk "disk,name=sda a=1,b=2,c=3 $T"
+    printf '{"metrics":[{"fields":{"d":2},%s,{"fields":{"d":"x"},%s]}' "$rest" "$rest" >m.jsonl
+    run -3 tsm-ingest m.jsonl
+    has disk "disk,name=sda a=1,b=2,c=3 $T"
+}
+
+@test "nested keys are joined, and may change from line to line" {
+    objects '"a":{"b":21,"c":[1,null,{"d":true}]}' '"a":{"b":21.5},"time":"8:15","s":"\ud83d\ude00"'
+    tsm-ingest m.jsonl
+    has m 'm a_b=21,a_c_0=1,a_c_2_d=true' 'm a_b=21.5,s="😀",time_="8:15"'
+}
+
+@test "times follow the rules of CSV, and -n prints what was found" {
+    echo '{"ts":1700000000.123456789,"v":1}' >a.jsonl
+    run -0 tsm-ingest -n a.jsonl
+    [[ $output == *'--format jsonl --time ts --precision s'* ]]
+    tsm-ingest a.jsonl
+    echo '{"date":"03/04/2024","time":"02:00","v":1}' >b.jsonl
+    run -2 tsm-ingest b.jsonl
+    [[ $output == *'--date-order dmy'* ]]
+    tsm-ingest --date-order dmy --time-zone Europe/Berlin b.jsonl
+    printf '{"time":%s,"v":1}\n' 1700000000000000001 1700000000 null >c.jsonl
+    run -3 tsm-ingest c.jsonl
+    [[ $output == *'another unit'*"no time in 'time'"* ]]
+    has a,b,c 'a v=1 1700000000123456789' 'b v=1 1712102400000000000' 'c v=1 1700000000000000001'
+}
+
+@test "a file without times needs --time now, and keeps each line" {
+    printf '{"v":%d}\n' 1 2 3 >m.jsonl
+    run -3 tsm-ingest m.jsonl
+    [[ $output == *'--time now'* ]]
+    tsm-ingest --time now m.jsonl
+    has m 'm v='{1,2,3}
+}
+
+@test "a live pipe stores its first line at once" {
+    {
+        echo '{"v":1}'
+        wait_until has m 'm v=1' >&2 && printf '{"v":%d}\n' 2 3
+    } | tsm-ingest -f jsonl --measurement m
+    has m 'm v='{1,2,3}
+}
+
+@test "an integer that a float cannot hold needs --types; stored types and tags then apply" {
+    objects '"n":9007199254740993,"id":7'
+    run -3 tsm-ingest m.jsonl
+    [[ $output == *'--types n:integer'* ]]
+    tsm-ingest --types n:integer --tags id m.jsonl
+    objects '"n":"2","id":8' '"n":2.5,"id":8'
+    run -3 tsm-ingest m.jsonl
+    has m 'm,id=7 n=9007199254740993i' 'm,id=8 n=2i'
+}
+
+@test "numbers in quotes stay strings unless the field is numeric" {
+    objects '"a":"007","b":"1.5"' '"a":"x","b":"N/A"' '"a":1'
+    run -3 tsm-ingest --types b:float --rejects bad.jsonl m.jsonl
+    [[ $output == *'--types a:float'*'--types a:string'* ]]
+    tsm-ingest --measurement m --types a:string bad.jsonl
+    has m 'm a="007",b=1.5' 'm a="x"' 'm a="1"'
+}
+
+@test "lines of one time get a tag, or are rejected if they would replace a value" {
+    printf '{"ts":%d,"room":"%s","v":%s}\n' 1700000000 a 1.5 1700000000 b 2.5 >rooms.jsonl
+    tsm-ingest rooms.jsonl
+    has rooms 'rooms,room=a v=1.5' 'rooms,room=b v=2.5'
+    split -l 1 rooms.jsonl
+    run -3 tsm-ingest -f jsonl --measurement files xaa xab
+    printf '{"ts":1700000000,"v":%d}\n' 1 1 2 2 >m.jsonl
+    run -3 tsm-ingest m.jsonl
+    [[ $output == *'--duplicates keep'*'2 lines were rejected'* ]]
+    has m 'm v=1'
+    tsm-ingest --measurement k --duplicates keep m.jsonl
+    has k 'k v=1' 'k,duplicate=2 v=1' 'k,duplicate='{3,4}' v=2'
+    tsm-ingest --duplicates last m.jsonl
+    has m 'm v=2'
+}
+
+@test "invalid lines are rejected as they are, and the others load" {
+    objects '"v":1' '"v":1,"v":2' '"a_b":1,"a":{"b":2}' '"v":1,"fields":{"v":2}' '"":1' \
+        '"s":"\ud83dx"' '"s":"\ud83d\u0041"' '"s":"\ude00"' $'"s":"\xc0\x80"' '"v":1} "x' \
+        '"v":1}{"v":2' '"v":1e999' '"v":NaN' '"s":"open' '"tags":{"a":"\n"},"v":1' \
+        "\"v\":$(printf '[%.0s' {1..32})1$(printf ']%.0s' {1..32})" \
+        "\"v\":1$(printf '%4200000s' '')" '"v":2'
+    run -3 tsm-ingest --rejects bad m.jsonl
+    sed '1d;$d' m.jsonl | cmp - bad
+    has m 'm v='{1,2}
+}
+
+@test "an indented document and an array are rejected, and jq converts them" {
+    jq -n '{ts: 1700000000, v: 1}' >a.jsonl
+    jq -nc '[{ts: 1700000001, v: 2}]' >b.jsonl
+    run -3 tsm-ingest a.jsonl b.jsonl
+    [[ $output == *'a.jsonl:1:'*'jq -c . '*'b.jsonl:1:'*"jq -c '.[]'"* ]]
+    { jq -c . a.jsonl && jq -c '.[]' b.jsonl; } | tsm-ingest -f jsonl --measurement m
+    has m 'm v='{1,2}
+}
+
+@test "options choose the measurement and the fields, and those for CSV alone are refused" {
+    objects '"kind":"air","v":1,"w":2,"x":-999'
+    run -2 tsm-ingest -f jsonl <m.jsonl
+    run -2 tsm-ingest --decimal , m.jsonl
+    run -1 tsm-ingest --fields typo m.jsonl
+    tsm-ingest --measurement-column kind --fields v:integer,x --null=-999 m.jsonl
+    has /./ 'air v=1i'
+}
+
+@test "a checkpoint resumes after the lines that were loaded" {
+    objects '"v":1'
+    tsm-ingest --checkpoint place m.jsonl
+    tsm-ingest <<<"m v=5 $T"
+    objects '"v":1' '"v":2' '"v":'
+    run -3 tsm-ingest --checkpoint place m.jsonl
+    [[ $output == *m.jsonl:3:* ]]
+    has m 'm v='{5,2}
+}
