@@ -72,6 +72,26 @@ static void add_list(struct tsm_buf *out, const char *name, struct tsm_buf *list
     tsm_buf_reset(list);
 }
 
+void tsm_csv_add_renaming(const struct tsm_csv *csv, const struct tsm_csv_table *t,
+                          struct tsm_buf *out)
+{
+    struct tsm_buf list = {0};
+    for (size_t i = 0; i < t->width; i++) {
+        const struct tsm_str name = t->columns[i].name;
+        tsm_buf_puts(&list, i ? "," : "");
+        for (size_t at = 0; at < name.n; at++) {
+            uint8_t c = (uint8_t)name.p[at];
+            tsm_buf_puts(&list, c == ',' ? "\\" : "");
+            tsm_buf_byte(&list, c < ' ' || c == '\\' ? '_' : c);
+        }
+        if (tsm_csv_column(t, name) != &t->columns[i])
+            tsm_buf_printf(&list, "_%zu", i + 1);
+    }
+    tsm_buf_printf(out, " --skip %llu", (unsigned long long)csv->layout.lines);
+    tsm_csv_add_option(out, "columns", list.len < 600 ? tsm_buf_view(&list) : TSM_STR("NAMES"));
+    tsm_buf_release(&list);
+}
+
 static void add_layout(const struct tsm_csv *csv, struct tsm_buf *out)
 {
     const struct tsm_csv_layout *l = &csv->layout;

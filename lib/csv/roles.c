@@ -39,18 +39,24 @@ static size_t offer(struct tsm_csv_table *t, const char *name, enum tsm_csv_role
 /* ---- the options ----------------------------------------------------------------------------- */
 
 /* In an answer with several tables, a name may be of another one. */
-static int miss(const struct assigning *a, struct tsm_str name, struct tsm_err *err)
+static int miss(const struct assigning *a, struct tsm_str name, enum tsm_csv_role role,
+                struct tsm_err *err)
 {
     if (a->csv->table ||
         (a->t->maker && name.n && a->rows.n && memmem(a->rows.p, a->rows.n, name.p, name.n)))
         return TSM_OK;
-    return tsm_err_set(err, TSM_EUSAGE, "csv: no column '%.*s'", TSM_CSV_SHOWN(name));
+    return tsm_err_set(err, TSM_EUSAGE, "csv: no column '%.*s' for --%s", TSM_CSV_SHOWN(name),
+                       role == TSM_CSV_TAG     ? "tags"
+                       : role == TSM_CSV_FIELD ? "fields"
+                                               : "types");
 }
 
 static int assign(struct tsm_csv_column *c, enum tsm_csv_role role, struct tsm_err *err)
 {
     if (c->role)
-        return tsm_err_set(err, TSM_EUSAGE, "csv: column '%.*s' is used twice",
+        return tsm_err_set(err, TSM_EUSAGE,
+                           "csv: column '%.*s' is used twice: name it only once in --time, --tags, "
+                           "--fields and --measurement-column",
                            TSM_CSV_SHOWN(c->name));
     c->role = role;
     c->listed = role == TSM_CSV_FIELD;
@@ -67,7 +73,7 @@ static int assign_list(struct assigning *a, struct tsm_str list, enum tsm_csv_ro
         c = c ? c : tsm_csv_column(a->t, name);
         if (c && type != TSM_NONE)
             c->type = type;
-        rc = !c ? miss(a, name, err) : role ? assign(c, role, err) : TSM_OK;
+        rc = !c ? miss(a, name, role, err) : role ? assign(c, role, err) : TSM_OK;
     }
     return rc;
 }
@@ -158,7 +164,7 @@ static int find_measurement(struct assigning *a, struct tsm_err *err)
     if (opt->measurement_column) {
         struct tsm_csv_column *c = tsm_csv_column(t, opt->measurement);
         if (!c)
-            return tsm_err_set(err, TSM_EUSAGE, "csv: no column '%.*s'",
+            return tsm_err_set(err, TSM_EUSAGE, "csv: no column '%.*s' for --measurement-column",
                                TSM_CSV_SHOWN(opt->measurement));
         t->measurement_column = (size_t)(c - t->columns);
         return assign(c, TSM_CSV_MEASUREMENT, err);
@@ -180,8 +186,10 @@ static int find_measurement(struct assigning *a, struct tsm_err *err)
         return tsm_err_set(err, TSM_EUSAGE,
                            "csv needs one of the options --measurement and --measurement-column");
     if (!tsm_csv_fits_key(t->measurement))
-        return tsm_err_set(err, TSM_EUSAGE, "csv: '%.*s' cannot be a measurement's name",
-                           TSM_CSV_SHOWN(t->measurement));
+        return tsm_err_set(
+            err, TSM_EUSAGE,
+            "csv: '%.*s' cannot be a measurement's name: give another by --measurement",
+            TSM_CSV_SHOWN(t->measurement));
     tsm_csv_add_measurement(&key, t->measurement);
     t->measurement_key = tsm_arena_str(&t->arena, tsm_buf_view(&key));
     tsm_buf_release(&key);
@@ -275,23 +283,14 @@ static void assign_others(struct assigning *a)
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
-static int refuse_twins(const struct tsm_csv *csv, const struct tsm_csv_table *t,
-                        struct tsm_str name, struct tsm_err *err)
+static int refuse_name(const struct tsm_csv *csv, const struct tsm_csv_table *t, const char *before,
+                       struct tsm_str name, const char *after, struct tsm_err *err)
 {
-    struct tsm_buf list = {0}, option = {0};
-    for (size_t i = 0; i < t->width; i++) {
-        tsm_csv_add_name(&list, t->columns[i].name);
-        if (tsm_csv_column(t, t->columns[i].name) != &t->columns[i])
-            tsm_buf_printf(&list, "_%zu", i + 1);
-    }
-    tsm_csv_add_option(&option, "columns", list.len < 600 ? tsm_buf_view(&list) : TSM_STR("NAMES"));
-    int rc = tsm_err_set(
-        err, TSM_EUSAGE,
-        "csv: two columns are named '%.*s'; if each has the times of a table of its own, load one "
-        "at a time by --time and --fields; other names are given by --skip %llu%s",
-        TSM_CSV_SHOWN(name), (unsigned long long)csv->layout.lines, tsm_buf_cstr(&option));
-    tsm_buf_release(&list);
-    tsm_buf_release(&option);
+    struct tsm_buf options = {0};
+    tsm_csv_add_renaming(csv, t, &options);
+    int rc = tsm_err_set(err, TSM_EUSAGE, "csv: %s '%.*s'%s; other names are given by%s", before,
+                         TSM_CSV_SHOWN(name), after, tsm_buf_cstr(&options));
+    tsm_buf_release(&options);
     return rc;
 }
 
@@ -301,10 +300,12 @@ static int check_columns(const struct tsm_csv *csv, const struct tsm_csv_table *
     for (size_t i = 0; i < t->ncolumns; i++) {
         const struct tsm_csv_column *c = &t->columns[i];
         if (c->role == TSM_CSV_TAG && !tsm_csv_fits_key(c->name))
-            return tsm_err_set(err, TSM_EUSAGE, "csv: column '%.*s' cannot be a tag's name",
-                               TSM_CSV_SHOWN(c->name));
+            return refuse_name(csv, t, "column", c->name, " cannot be a tag's name", err);
         if (c->role > TSM_CSV_IGNORED && tsm_csv_column(t, c->name) != c)
-            return refuse_twins(csv, t, c->name, err);
+            return refuse_name(csv, t, "two columns are named", c->name,
+                               "; if each has the times of a table of its own, load one at a time "
+                               "by --time and --fields",
+                               err);
     }
     return TSM_OK;
 }

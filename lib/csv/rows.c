@@ -31,6 +31,17 @@ static bool fault(struct parsing *p, const char *what, struct tsm_str text)
     return false;
 }
 
+/* Rejects a row for a cell that cannot be part of a series key. */
+static bool bad_name(struct parsing *p, const char *what, struct tsm_str text, size_t column)
+{
+    fault(p, what, text);
+    return tsm_csv_scan_blame(
+        &p->s, column,
+        p->t->columns[column].role == TSM_CSV_TAG
+            ? "; to store it as a field, name it in --fields, not in --tags"
+            : "; to store it as a field, name one measurement by --measurement");
+}
+
 /* ---- the key --------------------------------------------------------------------------------- */
 
 /* The first c in s that has no backslash before it, or s.n. */
@@ -53,13 +64,13 @@ static bool add_tags(struct parsing *p, struct tsm_str cell)
                 break;
         }
         if (equals == cell.n)
-            return fault(p, "invalid tags: ", cell);
+            return bad_name(p, "invalid tags: ", cell, p->t->tags_column);
         struct tsm_str name = tsm_str(cell.p, equals);
         struct tsm_str value = tsm_str(cell.p + equals + 1, end - equals - 1);
         if (!tsm_csv_fits_key(name))
-            return fault(p, "invalid tags: ", cell);
+            return bad_name(p, "invalid tags: ", cell, p->t->tags_column);
         if (value.n && !tsm_csv_fits_key(value))
-            return fault(p, "invalid tag value: ", value);
+            return bad_name(p, "invalid tag value: ", value, p->t->tags_column);
         if (value.n) {
             tsm_buf_byte(&p->key, ',');
             tsm_escape_tag(&p->key, tsm_unescape(name, TSM_TAG_SPECIALS, p->s.arena));
@@ -72,6 +83,19 @@ static bool add_tags(struct parsing *p, struct tsm_str cell)
     return true;
 }
 
+/* Rejects a row for its whole key. It names the tag with a field separator, or the longest one. */
+static bool bad_key(struct parsing *p, const char *what)
+{
+    size_t worst = TSM_CSV_NO_COLUMN, most = SHORT;
+    for (size_t i = 0; i < p->t->ntags; i++) {
+        struct tsm_str cell = p->s.cells[p->t->tags[i].column];
+        size_t weight = cell.n && tsm_line_has_separator(cell) ? SIZE_MAX : cell.n;
+        worst = weight > most ? p->t->tags[i].column : worst;
+        most = weight > most ? weight : most;
+    }
+    return most > SHORT ? bad_name(p, what, TSM_STR(""), worst) : fault(p, what, TSM_STR(""));
+}
+
 static bool make_key(struct parsing *p)
 {
     const struct tsm_csv_table *t = p->t;
@@ -82,9 +106,9 @@ static bool make_key(struct parsing *p)
     } else {
         struct tsm_str name = p->s.cells[t->measurement_column];
         if (name.n == 0)
-            return fault(p, "missing measurement", TSM_STR(""));
+            return bad_name(p, "missing measurement", name, t->measurement_column);
         if (!tsm_csv_fits_key(name))
-            return fault(p, "invalid measurement: ", name);
+            return bad_name(p, "invalid measurement: ", name, t->measurement_column);
         tsm_csv_add_measurement(&p->key, name);
     }
     for (size_t i = 0; i < t->ntags; i++) {
@@ -98,7 +122,7 @@ static bool make_key(struct parsing *p)
             continue;
         }
         if (!tsm_csv_fits_key(value))
-            return fault(p, "invalid tag value: ", value);
+            return bad_name(p, "invalid tag value: ", value, t->tags[i].column);
         tsm_escape_tag(&p->key, value);
         p->plain = false;
     }
@@ -106,11 +130,11 @@ static bool make_key(struct parsing *p)
         return false;
     if (p->key.len > TSM_KEY_MAX) {
         tsm_buf_printf(&p->s.cause, "max key length exceeded: %zu > %d", p->key.len, TSM_KEY_MAX);
-        return false;
+        return bad_key(p, "");
     }
     if (!p->last_key.p || !tsm_str_eq(tsm_buf_view(&p->key), p->last_key)) {
         if (tsm_line_has_separator(tsm_buf_view(&p->key)))
-            return fault(p, TSM_LINE_SEPARATOR, TSM_STR(""));
+            return bad_key(p, TSM_LINE_SEPARATOR);
         p->last_key = tsm_arena_str(p->s.arena, tsm_buf_view(&p->key));
         p->last_hash = tsm_hash(p->last_key);
     }
@@ -221,8 +245,6 @@ static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k
     if (p->s.cause.len == 0) {
         tsm_buf_printf(&p->s.cause, "invalid %s: ", tsm_type_name(f->type));
         fault(p, "", cell);
-        if (f->type != TSM_BOOLEAN && tsm_csv_debit(cell, text).n)
-            tsm_buf_puts(&p->s.cause, "; if it is negative, give --negative accounting");
     }
     return WRONG;
 }
@@ -277,6 +299,7 @@ static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *k
                                 struct tsm_csv_note *note)
 {
     struct tsm_points *out = p->part->points;
+    uint32_t leading = 0;
     TSM_GROW(out->fields, out->nfields + p->t->ncolumns, out->capfields);
     for (size_t i = 0; i < p->t->ncolumns; i++) {
         if (!kinds[i])
@@ -284,21 +307,51 @@ static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *k
         enum reading r = read_value(p, kinds[i], p->s.cells[i], &out->fields[out->nfields + *n]);
         if (r == NO_VALUE)
             continue;
+        if (r == WRONG) {
+            tsm_csv_scan_blame(&p->s, i, "");
+            tsm_csv_add_cell_advice(p->csv, kinds[i], tsm_csv_trim(p->s.cells[i]), &p->s.cause);
+        }
         if (r != VALUE)
             return r;
         size_t length = p->key.len + TSM_FIELD_SEPARATOR.n + kinds[i]->name.n;
-        if (length > TSM_KEY_MAX)
+        if (length > TSM_KEY_MAX) {
             tsm_buf_printf(&p->s.cause, "max key length exceeded: %zu > %d", length, TSM_KEY_MAX);
-        else if (kinds[i]->name.n == 0)
-            fault(p, "missing field key", TSM_STR(""));
+            bad_key(p, "");
+        } else if (kinds[i]->name.n == 0) {
+            fault(p, "missing field key (column '_field')", TSM_STR(""));
+        }
         if (p->s.cause.len)
             return WRONG;
         note->fields |= p->t->columns[i].bit;
-        if (p->t->guessed)
-            note->values += hash_value(&out->fields[out->nfields + *n], &p->t->columns[i]);
+        if (p->t->guessed) {
+            uint32_t hash = hash_value(&out->fields[out->nfields + *n], &p->t->columns[i]);
+            note->values += hash;
+            leading += p->t->columns[i].bit & p->t->leading ? hash : 0;
+        }
         ++*n;
     }
+    if (p->t->leading) { /* with the time mixed in, a collision does not recur in each row */
+        const uint64_t time = p->s.time_text.n ? (uint64_t)p->s.time : 0;
+        note->values = (note->values & TSM_CSV_LABEL_BITS) |
+                       ((uint32_t)tsm_csv_mix(time, leading) & TSM_CSV_LEADING_BITS) |
+                       ((uint32_t)tsm_csv_mix(time, note->values) &
+                        ~(TSM_CSV_LEADING_BITS | TSM_CSV_LABEL_BITS));
+    }
     return *n ? VALUE : NO_VALUE;
+}
+
+/* Names the first column whose name line protocol may be unable to express. */
+static void blame_header(struct parsing *p)
+{
+    for (size_t i = 0; i < p->t->ncolumns; i++) {
+        const struct tsm_csv_column *c = &p->t->columns[i];
+        if (c->role == TSM_CSV_FIELD && p->s.cells[i].n &&
+            !tsm_line_is_plain(TSM_STR("m"), c->name)) {
+            tsm_csv_scan_blame(&p->s, i, "; other names are given by");
+            tsm_csv_add_renaming(p->csv, p->t, &p->s.cause);
+            return;
+        }
+    }
 }
 
 static enum reading read_row(struct parsing *p)
@@ -331,6 +384,7 @@ static enum reading read_row(struct parsing *p)
     };
     if (!(p->plain && p->key.len <= SHORT) && !tsm_line_fits(&point, out->fields)) {
         fault(p, TSM_LINE_MISFIT, TSM_STR(""));
+        blame_header(p);
         return WRONG;
     }
     if (t->name_column != TSM_CSV_NO_COLUMN)

@@ -1,6 +1,7 @@
 /* csv/scan.c: goes through the rows of a table: their cells and their time. */
 #include "base/alloc.h"
 #include "base/utf8.h"
+#include "csv/number.h"
 #include "csv/table.h"
 #include "base/banned.h"
 
@@ -73,6 +74,13 @@ static bool fault(struct tsm_csv_scan *s, const char *what, struct tsm_str text)
     return false;
 }
 
+bool tsm_csv_scan_blame(struct tsm_csv_scan *s, size_t column, const char *advice)
+{
+    tsm_buf_printf(&s->cause, " (column '%.*s')%s", TSM_CSV_SHOWN(s->table->columns[column].name),
+                   advice);
+    return false;
+}
+
 bool tsm_csv_scan_time(struct tsm_csv_scan *s)
 {
     const struct tsm_csv_table *t = s->table;
@@ -98,12 +106,19 @@ bool tsm_csv_scan_time(struct tsm_csv_scan *s)
     s->later = 0;
     if (t->arrivals && s->time_text.n == 0)
         return true;
-    if (t->zone_column != TSM_CSV_NO_COLUMN)
-        return tsm_csv_time_in(&t->times, s->time_text, tsm_csv_trim(s->cells[t->zone_column]),
-                               &s->time, &s->later, &cause) ||
-               fault(s, cause, s->time_text);
-    return tsm_csv_time(&t->times, s->time_text, &s->time, &s->later, &cause) ||
-           fault(s, cause, s->time_text);
+    if (t->zone_column == TSM_CSV_NO_COLUMN
+            ? tsm_csv_time(&t->times, s->time_text, &s->time, &s->later, &cause)
+            : tsm_csv_time_in(&t->times, s->time_text, tsm_csv_trim(s->cells[t->zone_column]),
+                              &s->time, &s->later, &cause))
+        return true;
+    fault(s, cause, s->time_text);
+    if (!s->time_text.n || strstr(cause, " --")) /* no option helps, or the cause names it */
+        return tsm_csv_scan_blame(s, t->time, "");
+    return tsm_csv_scan_blame(
+        s, t->time,
+        !t->times.format && tsm_csv_number_form(s->time_text)
+            ? "; if it has another unit, load such rows separately with --precision"
+            : "; if it has another form, load such rows separately with --time-format");
 }
 
 /* Whether a row may have n cells, although the header has another number. */
@@ -132,7 +147,8 @@ static bool read_row(struct tsm_csv_scan *s, struct tsm_str *text)
     }
     size_t n = tsm_csv_split(*text, t->shape.separator, t->trim, s->arena, s->cells, t->width);
     if (n == 0)
-        return fault(s, "wrong quotes", TSM_STR(""));
+        return fault(s, "wrong quotes: enclose the whole cell, and double each quote in it",
+                     TSM_STR(""));
     if ((n < t->nneeded || n > t->width) && !may_differ(s, n))
         return false;
     for (; n < t->ncolumns; n++)

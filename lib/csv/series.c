@@ -218,6 +218,23 @@ static void name_number_tag(struct tsm_csv_table *t)
         t->number_tag = tsm_arena_printf(&t->arena, "%s_", t->number_tag);
 }
 
+/* The leading fields are those before the time, such as the host and interval of `sadf -d`, or else
+ * a label in the first field. A bit that also stands for another field is left out. */
+static uint64_t leading_fields(const struct tsm_csv_table *t)
+{
+    uint64_t leading = 0, others = 0;
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        const struct tsm_csv_column *c = &t->columns[i];
+        if (c->role != TSM_CSV_FIELD)
+            continue;
+        if (i < t->time || (c->label && !leading && !others))
+            leading |= c->bit;
+        else
+            others |= c->bit;
+    }
+    return t->guessed && !t->maker && others ? leading & ~others : 0;
+}
+
 int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                         struct tsm_err *err)
 {
@@ -246,6 +263,7 @@ int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
         tsm_csv_make_tags(csv, t, keys.columns);
     else if (keys.verdict && t->guessed && !csv->table)
         rc = refuse(t, &keys, keys.line <= v.lines ? csv->layout.lines + keys.line : 0, err);
+    t->leading = leading_fields(t);
     if (rc == TSM_OK && csv->context.samples && t->guessed && !csv->table && has_constants(t, true))
         rc = compare_with_earlier_files(csv, t, rows, err);
     return rc;
@@ -329,6 +347,9 @@ void tsm_csv_handle_repeat(struct tsm_csv *csv, struct tsm_csv_part *part, size_
         number_point(t, p, (uint64_t)before->values + 2, &part->points->arena);
         return;
     }
+    if (csv->tables > 1 && !(note->fields & before->fields & ~t->leading) &&
+        !((note->values ^ before->values) & TSM_CSV_LEADING_BITS))
+        return; /* the rows have only their leading fields in common, and agree in them */
     bool first = count(&csv->repeated, line);
     if (t->guessed && line > t->cleared && is_clash(t, note, before)) {
         csv->misread |= note_changes(csv, p, true) || tsm_csv_lacks_time(t) ||

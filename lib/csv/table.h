@@ -103,6 +103,7 @@ struct tsm_csv_table {
     /* For csv/series.h. */
     bool guessed;     /* nobody has said what a series is */
     uint64_t shared;  /* as in tsm_csv_keys */
+    uint64_t leading; /* the bits of the first fields, which each table of a file may repeat */
     uint64_t cleared; /* the last line of the rows that were compared cell by cell */
     bool *changed;    /* for each column: a row that clashes has another label than the sample */
     const char *number_tag; /* for duplicates; NULL: they replace each other */
@@ -117,6 +118,8 @@ struct tsm_csv_table {
 };
 
 enum { TSM_CSV_LABEL_BITS = 0xfff }; /* of tsm_csv_note.values: measured numbers leave them alone */
+/* In a table with leading fields, these bits of tsm_csv_note.values depend on no other field. */
+#define TSM_CSV_LEADING_BITS UINT32_C(0xfff00000)
 
 /* What settling needs to know about a point. */
 struct tsm_csv_note {
@@ -207,6 +210,8 @@ enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s);
 bool tsm_csv_scan_time(struct tsm_csv_scan *s);
 /* The key of the row in tsm_csv_table.groups; valid until the next call. */
 struct tsm_str tsm_csv_scan_group(struct tsm_csv_scan *s);
+/* Appends the name of a column and `advice` to the cause of a bad row. Returns false. */
+bool tsm_csv_scan_blame(struct tsm_csv_scan *s, size_t column, const char *advice);
 void tsm_csv_scan_end(struct tsm_csv_scan *s);
 /* A record in UTF-8: itself, or a copy in the arena. False: it is not of its encoding. */
 bool tsm_csv_scan_decode(struct tsm_csv_scan *s, struct tsm_str *record);
@@ -268,6 +273,10 @@ void tsm_csv_add_measurement(struct tsm_buf *key, struct tsm_str name);
  * ambiguous number is an error; else its row is rejected later. */
 int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struct tsm_err *err);
 
+/* Appends the options that would load a row whose trimmed cell does not fit the field k. */
+void tsm_csv_add_cell_advice(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
+                             struct tsm_str cell, struct tsm_buf *out);
+
 static inline bool tsm_csv_has_mark(struct tsm_str cell)
 {
     for (size_t i = 0; i < cell.n; i++)
@@ -309,6 +318,9 @@ void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str va
 /* Appends a name to the list of an option. */
 void tsm_csv_add_name(struct tsm_buf *list, struct tsm_str name);
 void tsm_csv_add_time_columns(const struct tsm_csv_table *t, struct tsm_buf *out); /* --time */
+/* Appends --skip and --columns, which replace the header by names that can be stored. */
+void tsm_csv_add_renaming(const struct tsm_csv *csv, const struct tsm_csv_table *t,
+                          struct tsm_buf *out);
 void tsm_csv_tell_decisions(struct tsm_csv *csv);
 void tsm_csv_tell_json_decisions(struct tsm_csv *csv);
 void tsm_csv_tell_losses(struct tsm_csv *csv);

@@ -252,7 +252,7 @@ static int find(struct tsm_csv_time_sample *s, struct tsm_err *err)
     struct tsm_csv_table *t = s->t;
     tsm_csv_profile_columns(s);
     if (opt->zone_column.n && (t->zone_column = place_of(t, opt->zone_column)) == TSM_CSV_NO_COLUMN)
-        return tsm_err_set(err, TSM_EUSAGE, "csv: no column '%.*s'",
+        return tsm_err_set(err, TSM_EUSAGE, "csv: no column '%.*s' for --time-zone-column",
                            TSM_CSV_SHOWN(opt->zone_column));
     int rc = opt->time.n ? take_given(t, opt->time, err) : TSM_OK;
     if (!opt->time.n)

@@ -180,9 +180,10 @@ static int ask_order(struct tsm_csv_time_sample *s, const struct dates *d, unsig
                                        tsm_csv_order_name(1u << i));
     return tsm_err_set(
         err, TSM_EUSAGE,
-        "csv: the dates, as %.*s, %s whether the day or the %s is first: say it with "
+        "csv: the dates in '%.*s', as %.*s, %s whether the day or the %s is first: say it with "
         "--time-format, or with --date-order %s",
-        TSM_CSV_SHOWN(d->example), d->by[first].misses ? "disagree on" : "do not tell",
+        TSM_CSV_SHOWN(s->t->columns[s->t->time].name), TSM_CSV_SHOWN(d->example),
+        d->by[first].misses ? "disagree on" : "do not tell",
         first == YMD || !(orders & TSM_CSV_MDY) ? "year" : "month", options);
 }
 
@@ -227,10 +228,11 @@ static int decide_century(struct tsm_csv_time_sample *s, const struct dates *d, 
         s->t->times.first_year = first;
         return TSM_OK;
     }
-    return tsm_err_set(err, TSM_EUSAGE,
-                       "csv: the years of two digits, as in %.*s, would reach %d: say where their "
-                       "hundred years begin, with --first-year %d or --first-year 1969",
-                       TSM_CSV_SHOWN(d->example), r->most, first);
+    return tsm_err_set(
+        err, TSM_EUSAGE,
+        "csv: the years of two digits in '%.*s', as in %.*s, would reach %d: say where their "
+        "hundred years begin, with --first-year %d or --first-year 1969",
+        TSM_CSV_SHOWN(s->t->columns[s->t->time].name), TSM_CSV_SHOWN(d->example), r->most, first);
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */
@@ -249,18 +251,19 @@ static struct dates scan_dates(const struct tsm_csv_time *how, struct tsm_csv_te
 }
 
 /* 24-Mar-05 has the day first, unless that makes years of what would be days. */
-static int check_named_months(const struct dates *d, struct tsm_csv_texts times,
-                              struct tsm_err *err)
+static int check_named_months(const struct tsm_csv_time_sample *s, const struct dates *d,
+                              struct tsm_csv_texts times, struct tsm_err *err)
 {
     bool clocks = tsm_csv_time_form(d->example, NULL) == TSM_CSV_INSTANT;
     const struct tsm_csv_time other = {.format = clocks ? "%y-%b-%d %K" : "%y-%b-%d"};
     if (d->by[DMY].near || (!d->step && !d->by[DMY].inner_day) ||
         2 * scan_dates(&other, times).by[YMD].near <= d->changes)
         return TSM_OK;
-    return tsm_err_set(err, TSM_EUSAGE,
-                       "csv: the dates, as %.*s, do not tell whether the day or the year is first: "
-                       "say it with --time-format '%s' or --date-order dmy",
-                       TSM_CSV_SHOWN(d->example), other.format);
+    return tsm_err_set(
+        err, TSM_EUSAGE,
+        "csv: the dates in '%.*s', as %.*s, do not tell whether the day or the year is first: "
+        "say it with --time-format '%s' or --date-order dmy",
+        TSM_CSV_SHOWN(s->t->columns[s->t->time].name), TSM_CSV_SHOWN(d->example), other.format);
 }
 
 int tsm_csv_decide_dates(struct tsm_csv_time_sample *s, struct tsm_csv_texts times,
@@ -272,7 +275,7 @@ int tsm_csv_decide_dates(struct tsm_csv_time_sample *s, struct tsm_csv_texts tim
     if (d.n && !how->order)
         rc = decide_order(s, &d, this_year, err);
     else if (d.short_years && !how->order && !how->format)
-        rc = check_named_months(&d, times, err);
+        rc = check_named_months(s, &d, times, err);
     if (rc == TSM_OK && d.short_years && !how->first_year)
         rc = decide_century(s, &d, this_year, err);
     return rc;

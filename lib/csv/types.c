@@ -36,6 +36,7 @@ struct tsm_csv_tally {
     size_t ntexts;                       /* different ones, up to WORDS + 1 */
     size_t nonzero, hundreds, thousands; /* the last two have no mark: 950, 1200 */
     bool bare, zero_ended;               /* 20; 1.500 */
+    double smallest, largest;            /* magnitudes other than 0, with 1.200 read as 1.2 */
     size_t comma_fractions;              /* 1,5 but not 1.234.567 */
     bool padded;                         /* 1,05 is no list */
     struct tsm_str sentinel;             /* -9999 */
@@ -85,7 +86,9 @@ static void count_signs(struct tsm_csv_tally *n, struct tsm_str cell, enum tsm_c
                         double v)
 {
     const char *comma = form == TSM_CSV_COMMA ? memchr(cell.p, ',', cell.n) : NULL;
-    n->nonzero += v != 0;
+    if (v != 0 && (!n->nonzero++ || fabs(v) < n->smallest))
+        n->smallest = fabs(v);
+    n->largest = fabs(v) > n->largest ? fabs(v) : n->largest;
     n->hundreds += form == TSM_CSV_UNMARKED && fabs(v) >= 100 && fabs(v) < 1000;
     n->thousands += form == TSM_CSV_UNMARKED && fabs(v) >= 1000;
     n->bare |= form == TSM_CSV_UNMARKED && v != 0;
@@ -374,6 +377,29 @@ static void offer_nulls(const struct tsm_csv *csv, const struct tsm_csv_tally *n
     add_nulls(csv, out, n->text, n->ntexts);
 }
 
+void tsm_csv_add_cell_advice(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
+                             struct tsm_str cell, struct tsm_buf *out)
+{
+    char text[TSM_NUM_MAX];
+    struct tsm_csv_amount a;
+    const bool numeric = tsm_type_is_number(k->type);
+    const enum tsm_csv_number_form form = tsm_csv_number_form(cell);
+    if (numeric && !csv->opt->accounting && tsm_csv_debit(cell, text).n) {
+        tsm_buf_puts(out, "; if it is negative, give --negative accounting");
+    } else if (numeric && form == TSM_CSV_COMMA && !k->takes_commas && !csv->opt->decimal) {
+        tsm_buf_puts(out, "; if the file has decimal commas, give --decimal ,");
+    } else if (numeric && !k->unit.n && tsm_csv_amount(cell, &a) && tsm_csv_base_unit(a.unit).n) {
+        tsm_buf_puts(out, "; if the whole column has this unit, give");
+        add_item(out, "units", csv->opt->units, k->name, a.unit);
+    } else if (!form) {
+        tsm_buf_puts(out, "; to discard such cells, give");
+        add_nulls(csv, out, &cell, 1);
+    }
+    tsm_buf_puts(out, "; for another type, load into a new measurement with");
+    add_item(out, "types", csv->opt->types, k->name,
+             tsm_str_of(numeric && form && k->type != TSM_FLOAT ? "float" : "string"));
+}
+
 /* Tells how the texts of a column become numbers, or no values. False: there is nothing to say. */
 static bool tell_of_texts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
 {
@@ -389,7 +415,10 @@ static bool tell_of_texts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
                      !(n->texts || tsm_type_is_number(k->type))))
         return false;
     if (amounts) {
-        tsm_buf_puts(&what, ", which are no plain numbers; for numbers give");
+        tsm_buf_puts(&what,
+                     k->type == TSM_STRING
+                         ? ", which are stored as text; for numbers in a new measurement give"
+                         : ", which are no plain numbers; for numbers give");
         add_item(&what, "units", csv->opt->units, k->name, n->amounts.unit);
     } else {
         tsm_buf_puts(&what, " among its numbers;");
@@ -457,11 +486,13 @@ static void tell_doubts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
         tell_of_sentinel(csv, k);
 }
 
-/* 950 beside 1.200, and neither 1200 nor 1.2. Who writes the fraction 1.500 also writes 20.000. */
+/* 950 beside 1.200, and neither 1200 nor 1.2. Who writes the fraction 1.500 also writes 20.000.
+ * Numbers that are all close together as fractions, such as 812.345 and 813, raise no doubt. */
 static bool suggests_thousands(const struct tsm_csv *csv, const struct tsm_csv_tally *n)
 {
     return n->forms[TSM_CSV_EITHER_POINT] && (n->hundreds || (n->bare && n->zero_ended)) &&
-           !n->thousands && !csv->point_seen && !csv->comma_seen && !csv->opt->decimal &&
+           n->largest > 2 * n->smallest && !n->thousands && !csv->point_seen && !csv->comma_seen &&
+           !csv->opt->decimal &&
            (csv->table->shape.separator != ',' || n->forms[TSM_CSV_EITHER_POINT] >= ENOUGH / 5);
 }
 
@@ -483,12 +514,11 @@ static bool find_objection(const struct tsm_csv *csv, const struct tsm_csv_kind 
         begin_message(out, k, n->debit, ": if they are negative, give --negative accounting");
         return true;
     } else if (has_amounts(n) && n->amounts.scaled.n && n->amounts.measured && !k->unit.n &&
-               !numbers) {
+               !numbers && knows_numbers(k)) {
         begin_message(out, k, n->amounts.first, "");
-        tsm_buf_printf(out, " and '%.*s': to convert them to one unit give",
+        tsm_buf_printf(out, " and '%.*s': to convert them, name the unit of the stored numbers, as",
                        TSM_CSV_SHOWN(n->amounts.scaled));
-        add_item(out, "units", csv->opt->units, k->name, tsm_csv_base_unit(n->amounts.unit));
-        return true;
+        add_item(out, "units", csv->opt->units, k->name, TSM_STR("UNIT"));
     } else if (!numbers && n->marked + n->forms[TSM_CSV_EITHER_POINT] >= 5 && n->ntexts &&
                n->ntexts <= 2) {
         begin_message(out, k, n->text[0], " among its numbers:");

@@ -66,8 +66,12 @@ names() {
 # bats test_tags=quick
 @test "another unit is converted or rejected, and a string field keeps its units" {
     table 'time,p\n@,900 W\n@,1.001 kW\n@,2.5 MW\n'
-    gave 2 ''
+    gave 0 'p="900 W" p="1.001 kW" p="2.5 MW"'
     names '--units p:W' 'p=900 p=1001 p=2500000'
+    run -2 tsm-ingest m.csv # the field has numbers now
+    [[ $output == *'--units p:UNIT'* ]]
+    run tsm-ingest --units p:W m.csv
+    gave 0 'p=900 p=1001 p=2500000'
     table 'time,p\n@,512 MiB\n@,1.5 GiB\n@,3 V\n' --units p:MiB
     gave 3 'p=512 p=1536'
     again --units q:W
@@ -269,4 +273,73 @@ names() {
     [[ $output == *"--time doy,hhmm --time-format '%j %H%M' --first-year 2023"* ]]
     table '41,58,7\n41,59,8\n41,60,9\n'
     [[ $output == *'--columns c1,c2,c3' ]]
+}
+
+@test "a whole reading among close fractions is no sign of thousands" {
+    reads 'time;v\n@;812.345\n@;813\n@;0\n' 'v=812.345 v=813 v=0'
+    reads 'time;v\n@;-12.340\n@;-13\n' 'v=-12.34 v=-13'
+    table 'time;v\n@;813\n@;1.200\n@;812.345\n'
+    gave 2 ''
+}
+
+@test "sections may repeat their leading fields, but not change a value" {
+    local a=2024-03-15 b=2024-03-16 h='# host;interval;timestamp'
+    local first="$h;u\nx;600;$a;1\nx;601;$b;2\n"
+    table "$first$h;v\nx;600;$a;3\nx;601;$b;4\n$h;w\nx;601;$b;5\n"
+    [[ $output != *replaces* ]]
+    gave 0 '#\ host="x",interval=600,u=1,v=3 #\ host="x",interval=601,u=2,v=4,w=5'
+    table "time;host;u\n$a;x;1\n$b;y;2\ntime;host;v\n$a;x;3\n$b;y;4\n"
+    gave 0 'host="x",u=1,v=3 host="y",u=2,v=4'
+    for other in "v\ny;600;$a;3\ny;601;$b;4" "v\nx;5;$a;3\nx;6;$b;4" \
+        "v;u\nx;600;$a;3;7\nx;601;$b;4;8"; do
+        table "$first$h;$other\n"
+        [[ $status -eq 1 && $output == *'but other values'* ]]
+    done
+}
+
+# Each line has a table, its options, the column and the advice that one message must name, what
+# the user adds to the advice, the fields that are then stored, and their time if it matters.
+@test "a rejection or refusal names its column, and its advice loads the file" {
+    local text options column advice added fields when
+    while IFS='|' read -r -u 4 text options column advice added fields when; do
+        eval "table ${text@Q} $options"
+        [[ $status -eq 2 || $status -eq 3 ]]
+        grep -F -e "${column:+"'$column"}" <<<"$output" | grep -qF -e " $advice"
+        eval "again $advice $added"
+        gave 0 "$fields"
+        [[ -z $when || $(points) == *" $(date -ud "$when" +%s)000000000" ]]
+    done 4<<'END'
+time,"P\n(kW)"\n@,1\n||P|--skip 2 --columns 'time,P_(kW)'||P_(kW)=1
+time,p\\\n@,1\n||p|--skip 1 --columns time,p_||p_=1
+time,k\\,v\n@,a,1\n|--tags 'k\'|k|--skip 1 --columns time,k_,v|--tags k_|m,k_=a v=1
+time,v,time\n@,1,2\n||time|--skip 1 --columns time,v,time_3||time_3=2,v=1
+time,v\n@,1\n@,it's off\n||v|--null 'it'\''s off'||v=1
+time,v\n@,1\n@,off\n||v|--types v:string||v="1" v="off"
+time,v\n@,1.5\n|--types v:integer|v|--types v:integer,v:float||v=1.5
+time,v\n@,yes\n|--fields v:boolean|v|--types v:string|--fields v:boolean|v="yes"
+time,v\n@,1\n@,(2)\n||v|--negative accounting||v=1 v=-2
+time,v\n@,1\n@,2 W\n||v|--units v:W||v=1 v=2
+time,v\n@,1 W\n@,2 V\n|--units v:W|v|--null '2 V'|--units v:W|v=1
+time,v\n@,1.5\n@,"2,5"\n||v|--decimal ,||v=1.5 v=2.5
+time;v\n@;1,234\n||v|--decimal .||v=1234
+time;v\n@;950\n@;1.200\n||v|--decimal .||v=950 v=1.2
+time,v\n@,0.5\n@,9007199254740993\n||v|--types 'v:float'||v=0.5 v=9007199254740992
+time,k\n@,a\\\n|--tags k|k|--fields|k|k="a\\"
+time,k\n@,a#!~#\n|--tags k|k|--fields|k|k="a#!~#"
+time,k,v\n@,,1\n|--measurement-column k|k|--measurement|m|v=1
+name,tags,time,v\nn,x,@,1\n||tags|--measurement|m|name="n",tags="x",v=1
+time,v\n@,1\n|--fields w|w|--fields|v|v=1
+time,v\n@,1\n|--tags v --fields v|v|--fields|v|v=1
+time,v\n@,1\n|--time t|t|--time|time|v=1
+day,v\n03/04/2024,1\n||day|--date-order dmy||v=1|2024-04-03
+day,v\n15.03.55,1\n|--date-order dmy|day|--first-year 1969|--date-order dmy|v=1|2055-03-15
+time,v\n1710000000000,1\n|--precision s|time|--precision|ms|v=1|2024-03-09T16:00
+time,v\n2024_03_15,1\n|--time-format %F|time|--time-format|%Y_%m_%d|v=1|2024-03-15
+time,v\n2024-01-15 10:00 CST,1\n|||--time-zone|America/Chicago|v=1|2024-01-15T16:00
+time,z,v\n2024-03-15 10:00,,1\n|--time-zone-column z|time|--time-zone|UTC --time-zone-column z|v=1|2024-03-15T10:00
+time,v\n@,1\n,2\n@,3\n|||--skip-rows untimed||v=1 v=3
+time,v,w\n@,1,2\n@,3\n|||--short-rows keep||v=1,w=2 v=3
+time,v\n@,1\n@,2\n@,3,4\n|||--long-rows keep||v=1 v=2 column3=4,v=3
+time,v\n@,\xe4\n|--encoding UTF-8||--encoding|WINDOWS-1252|v="ä"
+END
 }

@@ -79,6 +79,9 @@ static char *convert(const char *header, const char *rows, struct tsm_csv_option
         tsm_free(got_);                                                            \
     } while (0)
 
+#define AS_FIELD "; to store it as a field, name it in --fields, not in --tags\n"
+#define RETYPE "; for another type, load into a new measurement with --types "
+
 static void columns_get_their_roles(void **state)
 {
     (void)state;
@@ -87,7 +90,9 @@ static void columns_get_their_roles(void **state)
           .tags = TSM_STR("region,host"));
     CHECK("when,host,v,w", "7,a,1.5,2", "1 m,host=a w=2 7\n", .measurement = TSM_STR("m"),
           .tags = TSM_STR("host"), .fields = TSM_STR("w"), .time = TSM_STR("when"));
-    CHECK("name;v", "a b;1\n;2\n", "1 a\\ b v=1 42\n!2 unable to parse ';2': missing measurement\n",
+    CHECK("name;v", "a b;1\n;2\n",
+          "1 a\\ b v=1 42\n!2 unable to parse ';2': missing measurement (column 'name'); to store "
+          "it as a field, name one measurement by --measurement\n",
           .measurement = TSM_STR("name"), .measurement_column = true, .separator = ';');
     CHECK("name,v", "a\\=b\\c,1\n", "1 a\\\\=b\\c v=1 42\n", .measurement = TSM_STR("name"),
           .measurement_column = true);
@@ -116,8 +121,8 @@ static void tags_are_in_key_order_and_escaped(void **state)
     CHECK("b,a c,aZ,v", "1=2,\"x,y\",z,1\n", "1 my\\ m,aZ=z,a\\ c=x\\,y,b=1\\=2 v=1 42\n",
           .measurement = TSM_STR("my m"), .tags = TSM_STR("b,a c,aZ"));
     CHECK("t,v", "a\\,1\n\"a\nb\",1\n",
-          "!1 unable to parse 'a\\,1': invalid tag value: a\\\n"
-          "!2 unable to parse '\"a\nb\",1': invalid tag value: a\nb\n",
+          "!1 unable to parse 'a\\,1': invalid tag value: a\\ (column 't')" AS_FIELD
+          "!2 unable to parse '\"a\nb\",1': invalid tag value: a\nb (column 't')" AS_FIELD,
           .measurement = TSM_STR("m"), .tags = TSM_STR("t"));
 }
 
@@ -133,7 +138,8 @@ static void types_come_from_the_column(void **state)
           M);
     CHECK("v,w", "N/A,1\n 1.5 ,1\nunknown,1\nbroken,1\n2,1\n",
           "1 m w=1 42\n2 m v=1.5,w=1 42\n3 m w=1 42\n5 m v=2,w=1 42\n"
-          "!4 unable to parse 'broken,1': invalid float: broken\n",
+          "!4 unable to parse 'broken,1': invalid float: broken (column 'v'); to discard such "
+          "cells, give --null broken" RETYPE "v:string\n",
           M);
     CHECK("v,w", "-999.0,1\n5,NA\n", "1 m w=1 42\n2 m v=5 42\n", M, .nulls = TSM_STR("-999"));
     CHECK("region,ip", "NA,10.100.200.100\nEU,\n",
@@ -153,7 +159,8 @@ static void no_digit_is_lost(void **state)
           M);
     CHECK("v", "1.5\n9007199254740993\n",
           "1 m v=1.5 42\n!2 unable to parse '9007199254740993': a float would lose digits; give "
-          "--types 'v:float' to round, or integer: 9007199254740993\n",
+          "--types 'v:float' to round, or integer: 9007199254740993 (column 'v')" RETYPE
+          "v:string\n",
           M);
     assert_false(tsm_csv_loses_digits(TSM_STR("100000000000000000000000"), 1e23));
     assert_false(tsm_csv_is_rounded(TSM_STR("1.000000000000000056e-01"), 0.1));
@@ -178,7 +185,7 @@ static void decimal_marks_come_from_the_column(void **state)
           "1 m a=-1234.5,b=1234567.5 42\n", M);
     CHECK("a;b", "1,5;1\n0.12;1\n1.234;1\n",
           "1 m a=1.5,b=1 42\n2 m a=0.12,b=1 42\n!3 unable to parse '1.234;1': its column has both "
-          "decimal marks, so this is ambiguous: 1.234\n",
+          "decimal marks, so this is ambiguous: 1.234 (column 'a')" RETYPE "a:string\n",
           M, .decimal = ',');
 }
 
@@ -189,10 +196,12 @@ static void types_come_from_the_options(void **state)
           "1,1,1,t,1\n1e400,1,1,t,1\n1,1.5,1,t,1\n1,1,-1,t,1\n1,1,1,yes,1\n1,2i,3u,false,\n,,,,x\n,"
           ",,,\n",
           "1 m f=1,i=1i,u=1u,b=true,s=\"1\" 42\n6 m f=1,i=2i,u=3u,b=false 42\n7 m s=\"x\" 42\n"
-          "!2 unable to parse '1e400,1,1,t,1': invalid float: 1e400\n"
-          "!3 unable to parse '1,1.5,1,t,1': invalid integer: 1.5\n"
-          "!4 unable to parse '1,1,-1,t,1': invalid unsigned: -1\n"
-          "!5 unable to parse '1,1,1,yes,1': invalid boolean: yes\n",
+          "!2 unable to parse '1e400,1,1,t,1': invalid float: 1e400 (column 'f')" RETYPE
+          "f:string\n"
+          "!3 unable to parse '1,1.5,1,t,1': invalid integer: 1.5 (column 'i')" RETYPE "i:float\n"
+          "!4 unable to parse '1,1,-1,t,1': invalid unsigned: -1 (column 'u')" RETYPE "u:float\n"
+          "!5 unable to parse '1,1,1,yes,1': invalid boolean: yes (column 'b'); to discard such "
+          "cells, give --null yes" RETYPE "b:string\n",
           .measurement = TSM_STR("m"),
           .fields = TSM_STR("f:float,i:integer,u:unsigned,b:boolean,s:string"));
     CHECK("a:integer,b", "1,2\n", "1 m a:integer=1 42\n", .measurement = TSM_STR("m"),
@@ -204,9 +213,11 @@ static void times_have_units_or_dates(void **state)
     (void)state;
     CHECK("time,v", "3,1\n2000-01-01T00:00:00Z,1\n9223372037,1\nx,1\n,1\n",
           "1 m v=1 3000000000\n2 m v=1 946684800000000000\n"
-          "!3 unable to parse '9223372037,1': time outside range: 9223372037\n"
-          "!4 unable to parse 'x,1': bad timestamp: x\n"
-          "!5 unable to parse ',1': the row has no time\n",
+          "!3 unable to parse '9223372037,1': time outside range: 9223372037 (column 'time'); if "
+          "it has another unit, load such rows separately with --precision\n"
+          "!4 unable to parse 'x,1': bad timestamp: x (column 'time'); if it has another form, "
+          "load such rows separately with --time-format\n"
+          "!5 unable to parse ',1': the row has no time (column 'time')\n",
           M, .times.unit = 1000000000);
 }
 
@@ -251,7 +262,8 @@ static void times_have_many_forms(void **state)
     CHECK("time,v", "03/04/2024,1\n13/04/2024,1\n",
           "1 m v=1 1712102400000000000\n2 m v=1 1712966400000000000\n", M);
     CHECK("time,v", "04/13/2024,1\n13/04/2024,1\n",
-          "csv: the dates, as 04/13/2024, disagree on whether the day or the month is first: say "
+          "csv: the dates in 'time', as 04/13/2024, disagree on whether the day or the month is "
+          "first: say "
           "it with --time-format, or with --date-order dmy or --date-order mdy",
           M);
 }
@@ -266,18 +278,21 @@ static void quotes_and_shapes(void **state)
           "4 m a=\"x\\\"\\\"y\",b=1 42\n5 m a=\"z\",b=6 42\n"
           "!1 unable to parse '1': fewer columns than the header's 2\n"
           "!2 unable to parse '1,2,3': more columns than the header's 2\n"
-          "!3 unable to parse '\"x\"y,1': wrong quotes\n",
+          "!3 unable to parse '\"x\"y,1': wrong quotes: enclose the whole cell, and double each "
+          "quote in it\n",
           .measurement = TSM_STR("m"));
     /* a second stray quote does not close the first */
     CHECK("time,s", "1600000001,\"a\n1600000002,b\n1600000003,5\"\n",
           "2 m s=\"b\" 1600000002\n3 m s=\"5\\\"\" 1600000003\n"
-          "!1 unable to parse '1600000001,\"a': wrong quotes\n",
+          "!1 unable to parse '1600000001,\"a': wrong quotes: enclose the whole cell, and double "
+          "each quote in it\n",
           M);
     CHECK("time,s", "1600000001,\"a\n1600000002,b\"\n", "1 m s=\"a\n1600000002,b\" 1600000001\n",
           M);
     /* a quote that is never closed costs its own line */
     CHECK("a,b", "1,2\n3,\"4\n5,6\n",
-          "1 m a=1,b=2 42\n3 m a=5,b=6 42\n!2 unable to parse '3,\"4': wrong quotes\n",
+          "1 m a=1,b=2 42\n3 m a=5,b=6 42\n!2 unable to parse '3,\"4': wrong quotes: enclose the "
+          "whole cell, and double each quote in it\n",
           .measurement = TSM_STR("m"));
 }
 
@@ -286,10 +301,14 @@ static void wrong_options_are_named(void **state)
     (void)state;
     CHECK("a,b", "", "csv needs one of the options --measurement and --measurement-column",
           .separator = ',');
-    CHECK("a,b", "", "csv: no column 'c'", .measurement = TSM_STR("m"), .tags = TSM_STR("a,c"));
-    CHECK("a,b", "", "csv: no column 'c'", .measurement = TSM_STR("c"), .measurement_column = true);
-    CHECK("a,b", "", "csv: column 'a' is used twice", .measurement = TSM_STR("m"),
-          .tags = TSM_STR("a"), .fields = TSM_STR("a"));
+    CHECK("a,b", "", "csv: no column 'c' for --tags", .measurement = TSM_STR("m"),
+          .tags = TSM_STR("a,c"));
+    CHECK("a,b", "", "csv: no column 'c' for --measurement-column", .measurement = TSM_STR("c"),
+          .measurement_column = true);
+    CHECK("a,b", "",
+          "csv: column 'a' is used twice: name it only once in --time, --tags, --fields and "
+          "--measurement-column",
+          .measurement = TSM_STR("m"), .tags = TSM_STR("a"), .fields = TSM_STR("a"));
     CHECK("date,a,date", "",
           "csv: two columns are named 'date'; if each has the times of a table of its own, load "
           "one at a time by --time and --fields; other names are given by --skip 1 --columns "
@@ -299,9 +318,12 @@ static void wrong_options_are_named(void **state)
         "a,\"b", "",
         "csv: wrong quotes in the header line: give the names by --columns, and --skip the header",
         .measurement = TSM_STR("m"));
-    CHECK("a", "", "csv: 'm\\' cannot be a measurement's name", .measurement = TSM_STR("m\\"));
-    CHECK("a,b\\", "", "csv: column 'b\\' cannot be a tag's name", .measurement = TSM_STR("m"),
-          .tags = TSM_STR("b\\"));
+    CHECK("a", "", "csv: 'm\\' cannot be a measurement's name: give another by --measurement",
+          .measurement = TSM_STR("m\\"));
+    CHECK("a,b\\", "",
+          "csv: column 'b\\' cannot be a tag's name; other names are given by --skip 1 --columns "
+          "a,b_",
+          .measurement = TSM_STR("m"), .tags = TSM_STR("b\\"));
 }
 
 static void long_keys_are_refused(void **state)
