@@ -115,6 +115,10 @@ static int take_arrival(struct tsm_jsonl *j, int64_t *time)
         if (key.n)
             return REJECT(j, "no time in '%.*s': name another key by --time, or give --time now",
                           TSM_CSV_SHOWN(key));
+        for (size_t i = 0; i < j->object->n; i++)
+            if (tsm_csv_resembles_time(j->object->members[i].text))
+                return REJECT(j, "if '%.*s' is the time, name it by --time; else give --time now",
+                              TSM_CSV_SHOWN(j->object->members[i].name));
         if (!csv->context.live)
             return REJECT(j, "no key resembles a time: name one by --time, or give --time now");
         tsm_csv_tell(csv, TSM_CSV_LOSS, j->line,

@@ -74,6 +74,14 @@ has() {
     has m 'm v='{1,2,3}
 }
 
+@test "a pipe does not get times of arrival if a key may hold the real ones" {
+    run -3 tsm-ingest -f jsonl --measurement m < <(echo '{"v":1,"tst":1700000000}')
+    [[ $output == *"if 'tst' is the time"* ]]
+    run -0 tsm-query --input-format jsonl --measurement m --time tst -f line 'SELECT * FROM m' - \
+        <<<'{"v":1,"tst":1700000000}'
+    [ "$output" = "m v=1 $T" ]
+}
+
 @test "a live pipe stores its first line at once" {
     {
         echo '{"v":1}'
