@@ -13,6 +13,9 @@
 
 /* ---- json_sample.c ---- */
 
+/* Returns the member that names the measurement in an object of Telegraf, of InfluxDB's client
+ * libraries or of tsm-query. Returns NULL for other objects. */
+const struct tsm_jsonl_member *tsm_jsonl_own_name(const struct tsm_jsonl_object *o);
 /* Returns the object's measurement, or an empty string. *from is the member that has it, or NULL. */
 struct tsm_str tsm_jsonl_measurement(const struct tsm_csv *csv, const struct tsm_jsonl_object *o,
                                      const struct tsm_jsonl_member **from);

@@ -212,7 +212,7 @@ static int add_member(struct tree *t, const struct node *node, enum tsm_jsonl_se
         return tsm_err_set(t->err, TSM_EPARSE, "two values are named '%.*s'", TSM_CSV_SHOWN(name));
     tsm_map_put(&o->names[section], name, tsm_hash(name), (uint32_t)o->n);
     TSM_GROW(o->members, o->n + 1, o->cap);
-    o->members[o->n++] = (struct tsm_jsonl_member){name, node->text, node->type, section};
+    o->members[o->n++] = (struct tsm_jsonl_member){name, node->text, node->type, section, t->depth};
     return TSM_OK;
 }
 
@@ -231,6 +231,7 @@ static int flatten(struct tree *t, size_t at, enum tsm_jsonl_section section)
     const struct node *node = &t->nodes[at];
     const size_t prefix = t->path.len;
     int rc = node->type == TSM_NONE ? TSM_OK : add_member(t, node, section);
+    t->depth++;
     for (size_t i = at + 1, index = 0; i < node->end && rc == TSM_OK; i = t->nodes[i].end) {
         if (!prefix && section == TSM_JSONL_TOP && section_of(&t->nodes[i]) != TSM_JSONL_TOP) {
             rc = flatten(t, i, section_of(&t->nodes[i]));
@@ -245,6 +246,7 @@ static int flatten(struct tree *t, size_t at, enum tsm_jsonl_section section)
         rc = flatten(t, i, section);
         t->path.len = prefix;
     }
+    t->depth--;
     return rc;
 }
 

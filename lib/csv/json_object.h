@@ -19,6 +19,7 @@ struct tsm_jsonl_member {
     struct tsm_str text; /* a decoded string, or a number or boolean as it was written */
     enum tsm_type type;  /* TSM_STRING, TSM_BOOLEAN, or TSM_FLOAT for any number */
     enum tsm_jsonl_section section;
+    size_t depth; /* the number of objects and arrays around the value */
 };
 
 /* An object holds the values of one point. */

@@ -35,6 +35,7 @@ struct tsm_jsonl {
     struct tsm_csv_part *part;
     uint64_t line; /* counted in the whole input */
     const struct tsm_jsonl_object *object;
+    bool from_database; /* true for the shapes of tsm-query and Telegraf, whose strings are meant */
     struct tsm_series series;
     size_t captags;
     struct tsm_buf key;
@@ -227,8 +228,17 @@ static int add_field(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, stru
         return TSM_OK;
     if (m->section == TSM_JSONL_TOP && tsm_jsonl_get(j->object, TSM_JSONL_FIELDS, m->name))
         return REJECT(j, "two values are named '%.*s'", TSM_CSV_SHOWN(name));
-    if (!known && given == TSM_NONE && f.type == TSM_STRING && tsm_parse_float(m->text, &number) &&
-        once(&j->told_of_quotes))
+    const bool new_string = !known && given == TSM_NONE && f.type == TSM_STRING;
+    /* A sensor that starts with "N/A" must not make its field one of strings. */
+    if (new_string && !j->from_database &&
+        (!m->text.n || tsm_csv_null_bit(j->csv, m->text) & ~(unsigned)TSM_CSV_PLAIN_NULLS)) {
+        if (m->text.n && !j->csv->dropped++)
+            tsm_csv_tell(j->csv, TSM_CSV_LOSS, j->line,
+                         "'%s' is taken for no value in a new field; to store it, give%s",
+                         m->text.p, types_option(j, m->name, TSM_STRING));
+        return TSM_OK;
+    }
+    if (new_string && tsm_parse_float(m->text, &number) && once(&j->told_of_quotes))
         tsm_csv_tell(j->csv, TSM_CSV_HINT, j->line,
                      "numbers in quotes are stored as strings; a new field converts them with%s",
                      types_option(j, m->name, TSM_FLOAT));
@@ -380,6 +390,7 @@ static int read_members(struct tsm_jsonl *j, bool timed)
     int rc = TSM_OK;
     j->series.ntags = 0;
     j->series.measurement = tsm_jsonl_measurement(j->csv, o, &from);
+    j->from_database = tsm_jsonl_own_name(o) != NULL;
     if (!j->series.measurement.n && (from || opt->measurement_column))
         return REJECT(j, "missing measurement");
     if (!j->series.measurement.n)

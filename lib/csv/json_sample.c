@@ -12,8 +12,7 @@ enum {
     TABLE_BYTES = 1 << 20,
 };
 
-/* Recognises the objects of Telegraf, of InfluxDB's client libraries and of tsm-query. */
-static const struct tsm_jsonl_member *own_name(const struct tsm_jsonl_object *o)
+const struct tsm_jsonl_member *tsm_jsonl_own_name(const struct tsm_jsonl_object *o)
 {
     const struct tsm_jsonl_member *name = tsm_jsonl_get(o, TSM_JSONL_TOP, TSM_STR("name"));
     const struct tsm_jsonl_member *time = tsm_jsonl_get(o, TSM_JSONL_TOP, TSM_STR("time"));
@@ -32,7 +31,7 @@ struct tsm_str tsm_jsonl_measurement(const struct tsm_csv *csv, const struct tsm
         *from = tsm_jsonl_find(o, opt->measurement);
         return *from ? (*from)->text : TSM_STR("");
     }
-    *from = opt->measurement.n ? NULL : own_name(o);
+    *from = opt->measurement.n ? NULL : tsm_jsonl_own_name(o);
     if (*from && !o->names[TSM_JSONL_FIELDS].used && tsm_csv_is_listed(opt->tags, (*from)->name))
         *from = NULL;
     return *from ? (*from)->text : opt->measurement.n ? opt->measurement : csv->context.stem;
@@ -51,15 +50,18 @@ static bool deserves_column(const struct tsm_csv_options *opt, const struct tsm_
            (t->ncolumns < COLUMNS || tsm_csv_time_name(m->name));
 }
 
-static void add_columns(struct tsm_csv *csv, struct tsm_csv_table *t,
-                        const struct tsm_jsonl_object *o)
+/* Adds the keys at one depth. Returns true if there are deeper ones. */
+static bool add_columns(struct tsm_csv *csv, struct tsm_csv_table *t,
+                        const struct tsm_jsonl_object *o, size_t depth)
 {
     const struct tsm_jsonl_member *from;
     const struct tsm_str measurement = tsm_jsonl_measurement(csv, o, &from);
+    bool deeper = false;
     t->guessed &= o->n == o->names[TSM_JSONL_TOP].used;
     for (size_t i = 0; i < o->n; i++) {
         const struct tsm_jsonl_member *m = &o->members[i];
-        if (!deserves_column(csv->opt, t, m))
+        deeper |= m->depth > depth;
+        if (m->depth != depth || !deserves_column(csv->opt, t, m))
             continue;
         const unsigned known = tsm_csv_known_get(csv->context.known, measurement, m->name);
         const struct tsm_str name = tsm_arena_str(&t->arena, m->name);
@@ -75,6 +77,7 @@ static void add_columns(struct tsm_csv *csv, struct tsm_csv_table *t,
         };
         tsm_map_put(&t->names, name, tsm_hash(name), (uint32_t)t->ncolumns++);
     }
+    return deeper;
 }
 
 /* Text that is long or needs escapes is no time, so a hash can stand for it. */
@@ -99,8 +102,10 @@ static void fill_table(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_
     t->columns = tsm_arena_alloc(&t->arena, 2 * sizeof *t->columns * COLUMNS);
     for (struct tsm_str rest = lines; rest.n;) {
         tsm_jsonl_parse(&line, tsm_jsonl_take_line(&rest), csv->layout.most, NULL);
+        /* The first of equally likely columns becomes the time, so outer keys come first. */
         for (size_t i = 0; i < line.n; i++)
-            add_columns(csv, t, &line.objects[i]);
+            for (size_t depth = 1; add_columns(csv, t, &line.objects[i], depth);)
+                depth++;
     }
     t->width = t->nneeded = t->ncolumns;
     while (lines.n && rows->len < TABLE_BYTES) {

@@ -66,6 +66,13 @@ has() {
     has a,b,c 'a v=1 1700000000123456789' 'b v=1 1712102400000000000' 'c v=1 1700000000000000001'
 }
 
+@test "the outer of two times wins, and N/A does not decide a type" {
+    printf '{"a":{"b":{"ts":1600000000},"ts":%d},"v":%s}\n' 1700000000 '"N/A"' 1700000001 2 >m.jsonl
+    run -0 tsm-ingest m.jsonl
+    [[ $output == *'--types v:string'* ]]
+    has m 'm a_b_ts=1600000000'{,',v=2'}
+}
+
 @test "a file without times needs --time now, and keeps each line" {
     printf '{"v":%d}\n' 1 2 3 >m.jsonl
     run -3 tsm-ingest m.jsonl
