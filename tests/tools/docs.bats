@@ -610,6 +610,8 @@ not_run_here() {
 ^from-influxdb.md: sh: [2-5]\.
 # tests/tools/recipes.bats runs them.
 ^meters.md: sql:
+# tests/tools/pipelines.bats runs them.
+^pipelines.md: sh: (Pipelines|MQTT|Parquet|pandas|jq)
 # tests/tools/influxdb_conf.bats runs them.
 ^influxdb-conf.md: sh:
 # tests/tools/influx2.bats runs them.
