@@ -165,13 +165,15 @@ static int find_cause(struct tsm_files *f, const struct tsm_files_item *item,
     return rc;
 }
 
+/* Returns true if only tails are damaged, so that the pool can cure the shard. */
 static bool is_damage_in_tail(const struct tsm_files_item *item, const struct tsm_inventory *v)
 {
-    const char *name = v->unlisted.n ? v->unlisted.names[0] : "";
-    for (size_t i = 0; i < v->n; i++)
+    const char *name = v->unlisted.n ? v->unlisted.names[0] : NULL;
+    for (size_t i = 0; i < v->n && (!name || tsm_file_kind(name) == TSM_KIND_TAIL); i++)
         if (v->files[i].state != TSM_LISTED_INTACT)
             name = v->files[i].name;
-    return tsm_file_kind(item->corrupt.n ? item->corrupt.names[0] : name) == TSM_KIND_TAIL;
+    name = item->corrupt.n ? item->corrupt.names[0] : name;
+    return name && tsm_file_kind(name) == TSM_KIND_TAIL;
 }
 
 const char *tsm_files_repair_advice(struct tsm_files *f, bool in_tail, bool unavailable)
