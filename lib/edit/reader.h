@@ -10,7 +10,7 @@
 struct tsm_edit_policy {
     struct tsm_str name;
     int64_t duration, shard_duration;
-    bool mixed; /* A field of the source or target has several types. */
+    bool mixed; /* A field has several types in the source and the target combined. */
 };
 
 struct tsm_edit_reader {

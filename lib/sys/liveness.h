@@ -9,7 +9,7 @@
 
 #include "sys/curl_library.h"
 
-enum { TSM_PING_SECONDS = 5 }; /* a server that leaves /ping unanswered for so long is silent */
+enum { TSM_PING_SECONDS = 5 }; /* the timeout of /ping; net/client gives a sole server longer */
 
 enum tsm_ping {
     TSM_PING_ANSWERED, /* the server responded, or closed the connection as a busy influxd does */

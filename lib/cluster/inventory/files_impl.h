@@ -255,7 +255,7 @@ struct tsm_files_points tsm_files_count(struct tsm_files *f, const char *folder)
 
 /* Compares the local files with a new list of the group, and installs the files that differ. */
 void tsm_files_reconcile(struct tsm_files *f, struct tsm_files_item *item, bool leads);
-/* Sets aside the files that the inventory does not list, except those in `but` (may be NULL). */
+/* Sets aside unlisted files, except those whose name and digest are in `but` (may be NULL). */
 int tsm_files_keep_unlisted(struct tsm_files *f, const struct tsm_files_item *item,
                             const struct tsm_snapshot_shard *but, struct tsm_err *err);
 

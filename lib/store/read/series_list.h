@@ -14,7 +14,7 @@
 struct tsm_series_list {
     atomic_uint shares;
     struct tsm_account *account; /* a cached list's memory account; NULL uses the thread's */
-    /* The next five members form the key table, as in struct tsm_shard. */
+    /* The next five members form the key table, which replaces the shard's own. */
     size_t nkeys;
     struct tsm_place *places;
     uint32_t *first;
@@ -39,8 +39,8 @@ struct tsm_series_list {
 int tsm_series_list_search(const struct tsm_shard *s, struct tsm_series_search search,
                            struct tsm_account *account, struct tsm_series_list **l,
                            struct tsm_err *err);
-/* Lists all series of a shard without memtables. The shard's key table must be built, and must
- * outlive the list. */
+/* Lists all series in the shard's files, ignoring its memtables. The shard's key table must be
+ * built, and must outlive the list. */
 struct tsm_series_list *tsm_series_list_of(const struct tsm_shard *s, struct tsm_account *account);
 /* Computes l->periods. Call it before l is shared or extended from memtables. */
 void tsm_series_list_find_periods(struct tsm_series_list *l, const struct tsm_shard *s);
@@ -55,7 +55,7 @@ void tsm_series_list_add(struct tsm_series_list **l, const struct tsm_shard *s,
 bool tsm_series_list_update(struct tsm_series_list **l, const struct tsm_shard *s,
                             struct tsm_str name);
 
-/* Returns a shallow copy of s that uses the list's key table and has no `views`. */
+/* Returns a shallow copy of s that borrows the list's key table; `views` and `unread` are 0. */
 struct tsm_shard tsm_series_list_shard(const struct tsm_series_list *l, const struct tsm_shard *s);
 struct tsm_series_list *tsm_series_list_share(struct tsm_series_list *l);
 void tsm_series_list_free(struct tsm_series_list *l); /* Drops a reference; l may be NULL. */
