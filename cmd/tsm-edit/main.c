@@ -328,7 +328,9 @@ static int report_failure(struct tsm_edit_result *r, int rc, const struct tsm_er
     if (r->unfinished)
         tsm_complain(&program, "the work is unfinished: keep %s, and run %s",
                      tsm_buf_cstr(&r->file),
-                     is_undo() || r->undoing ? "undo with it" : "the same command again, or undo");
+                     is_undo() || r->undoing
+                         ? "undo with it"
+                         : "the same command again, with any option named above, or undo");
     return tsm_exit_status(rc);
 }
 

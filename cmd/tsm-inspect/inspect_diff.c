@@ -186,6 +186,7 @@ int tsm_inspect_diff(struct tsm_inspect *in, int *status, struct tsm_err *err)
     struct tsm_selection *s = &in->selection;
     if (in->noperands != 2)
         return tsm_err_set(err, TSM_EUSAGE, "diff needs two operands: tsm-inspect diff A B");
+    a.only_served = true;
     a.current = in->missing_only; /* Otherwise a new value could count as missing. */
     int rc = tsm_selection_parse(s, err);
     struct tsm_difference d = {.write = write_lines,

@@ -68,9 +68,9 @@ static int add_folder(struct tsm_inspect *in, const char *path, uint64_t group,
         }
         x.unselected = known && in->selection.where && tsm_str_eq(x.db, db->name) &&
                        (g->start > in->selection.tmax || g->end <= in->selection.tmin);
-        /* The folder of a dropped or expired shard may still be there, but no query sees it. */
-        x.unselected |= o->current && in->missing_only &&
-                        (known ? g->deleted_at != 0 : x.id <= o->folder.meta.max_shard_id);
+        /* The folder of a dropped, expired or unknown shard may be there, but no query sees it. */
+        x.unselected |= o->only_served && o->catalog &&
+                        (!known || (in->missing_only && g->deleted_at));
         x.share = (struct tsm_share){tsm_meta_database(&o->cluster.meta, x.db), group};
         bool dropped = o->cluster.n && !(x.share.db && tsm_meta_rp(x.share.db, x.rp));
         if (!dropped && is_chosen(in->common.database, x.db) && is_chosen(in->common.rp, x.rp))

@@ -14,6 +14,7 @@ struct tsm_operand {
     struct tsm_manifest folder;     /* the last folder's manifest; only its catalog is used */
     const struct tsm_meta *catalog; /* NULL if the operand has no readable catalog */
     bool may_be_empty;              /* input: -b and -p need not match any shard */
+    bool only_served;               /* input: a shard that the catalog lacks counts as empty */
     /* input: a server must catch up first, and one group's directory of a cluster is refused */
     bool current;
 };

@@ -59,6 +59,15 @@ put_back() {
     [ "$(values y)" = 2 ]
 }
 
+@test "diff counts a shard that an older meta.db lacks as missing" {
+    ingest x 1
+    cp node0/meta/meta.db older
+    ingest x 1000000000000000 8
+    cp -a node0 copy
+    cp older node0/meta/meta.db
+    [ "$(tsm-inspect diff -q node0 copy)" = 'm value=8i 1000000000000000' ]
+}
+
 @test "a tool gives no new shard the id of an unknown folder, log or journal" {
     ingest x 1
     cp node0/meta/meta.db older
