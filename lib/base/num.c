@@ -120,10 +120,26 @@ static bool nearest(const struct scanned *s, double *v)
     return !s->cut || (tsm_decimal_to_double(d, &above) && above == *v);
 }
 
-bool tsm_parse_float(struct tsm_str s, double *v)
+/* Reads the commonest form: digits with at most one point, few enough to be exact in a double. */
+static inline bool parse_short(const char *p, const char *end, double *v)
 {
-    if (s.n == 0)
+    const char *start = p;
+    int64_t digits = 0;
+    if (end - p > 15)
         return false;
+    for (; p < end && is_digit(*p); p++)
+        digits = 10 * digits + (*p - '0');
+    if (p == start || (p < end && *p++ != '.'))
+        return false;
+    for (start = p; p < end && is_digit(*p); p++)
+        digits = 10 * digits + (*p - '0');
+    *v = (double)digits / tsm_power10_double[p - start];
+    return p == end;
+}
+
+/* This is not inlined, so that short numbers do not pay for its registers and stack. */
+__attribute__((noinline)) static bool parse_any(struct tsm_str s, double *v)
+{
     const char *p = s.p, *end = s.p + s.n;
     bool minus = p < end && *p == '-';
     if (minus || (p < end && *p == '+'))
@@ -162,6 +178,18 @@ bool tsm_parse_float(struct tsm_str s, double *v)
     } else {
         *v = minus ? -x : x;
     }
+    return true;
+}
+
+bool tsm_parse_float(struct tsm_str s, double *v)
+{
+    double x;
+    if (s.n == 0)
+        return false;
+    const bool minus = *s.p == '-';
+    if (!parse_short(s.p + minus, s.p + s.n, &x))
+        return parse_any(s, v);
+    *v = minus ? -x : x;
     return true;
 }
 

@@ -103,14 +103,22 @@ bool tsm_csv_scan_time(struct tsm_csv_scan *s)
     }
     if (!t->times_known)
         return tsm_csv_time_form(s->time_text, NULL) != TSM_CSV_NO_TIME;
+    if (s->nlast_time && tsm_str_eq(s->time_text, tsm_str(s->last_time, s->nlast_time)))
+        return true;
+    s->nlast_time = 0;
     s->later = 0;
     if (t->arrivals && s->time_text.n == 0)
         return true;
     if (t->zone_column == TSM_CSV_NO_COLUMN
             ? tsm_csv_time(&t->times, s->time_text, &s->time, &s->later, &cause)
             : tsm_csv_time_in(&t->times, s->time_text, tsm_csv_trim(s->cells[t->zone_column]),
-                              &s->time, &s->later, &cause))
+                              &s->time, &s->later, &cause)) {
+        if (t->zone_column == TSM_CSV_NO_COLUMN && s->time_text.n <= sizeof s->last_time) {
+            s->nlast_time = s->time_text.n;
+            memcpy(s->last_time, s->time_text.p, s->nlast_time);
+        }
         return true;
+    }
     fault(s, cause, s->time_text);
     if (!s->time_text.n || strstr(cause, " --")) /* no option helps, or the cause names it */
         return tsm_csv_scan_blame(s, t->time, "");

@@ -198,6 +198,10 @@ struct tsm_csv_scan {
     enum tsm_csv_odd odd;                             /* what its number of cells makes it */
     struct tsm_csv_odd_lines odds[TSM_CSV_ODD_KINDS]; /* so far, passed over or bad */
 
+    /* The text that `time` and `later` were read from. Rows of several series often repeat it. */
+    char last_time[40];
+    size_t nlast_time; /* 0: none */
+
     struct tsm_buf text, key;
     struct tsm_recoder recoder;
 };
