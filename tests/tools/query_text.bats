@@ -34,12 +34,13 @@ has_spilled() { [ -n "$(find "$SPILL" -name '*.tsm')" ]; }
 
 @test "the answers equal those after tsm-ingest, also where they depend on shards" {
     printf '%s\n' 'm,k=b v=1i 1' 'm,k=b v=2i 1' 'm,k=a,j=x v=2.5 1700000000000000000' | gzip >m.gz
-    tsm-ingest -q -d data -b input air.csv m.gz
+    echo '{"time":"2024-03-05T08:00:00Z","v":21}' >j.jsonl
+    tsm-ingest -q -d data -b input air.csv j.jsonl m.gz
     for text in 'SELECT * FROM /./' 'SELECT * FROM m WHERE time < 1d' 'SHOW FIELD KEYS' \
         'SELECT v FROM m GROUP BY * SLIMIT 1' 'SELECT mean(co2) FROM air GROUP BY room' \
         'SHOW SERIES; SHOW TAG VALUES WITH KEY = room; SHOW DATABASES'; do
         query -e -f json -d data -b input "$text" >expected
-        query -f json "$text" air.csv - <m.gz >got
+        query -f json "$text" air.csv j.jsonl - <m.gz >got
         diff expected got
         is_clean
     done
