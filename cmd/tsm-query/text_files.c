@@ -80,11 +80,9 @@ static void on_news(void *ctx, enum tsm_csv_news news, const char *message)
     const struct tsm_common *common = t->program->common;
     struct tsm_buf text = {0};
     t->lost_rows |= news == TSM_CSV_FAILURE;
-    if (news == TSM_CSV_DECIDED ? !common->verbose : news == TSM_CSV_HINT && common->quiet)
-        return;
-    tsm_complain(t->program, "%s%s",
-                 news == TSM_CSV_DECIDED || news == TSM_CSV_FAILURE ? "" : "warning: ",
-                 rename_options(message, &text));
+    const bool warns = news == TSM_CSV_LOSS || (news == TSM_CSV_HINT && !common->quiet);
+    if (warns || news == TSM_CSV_FAILURE || common->verbose)
+        tsm_complain(t->program, "%s%s", warns ? "warning: " : "", rename_options(message, &text));
     tsm_buf_release(&text);
 }
 
