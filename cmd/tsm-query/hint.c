@@ -1,229 +1,47 @@
-/* tsm-query/hint.c: looks for names that do not exist, and for similar ones that do. */
+/* tsm-query/hint.c: gives the hints of query/hints.h, and those that name the program's options. */
 #include "tsm-query/hint.h"
 
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/similar.h"
 #include "influxql/parser.h"
+#include "query/hints.h"
 #include "base/banned.h"
 
-static bool has_name(const struct tsm_names *names, struct tsm_str wanted)
+static bool list_names(void *asker, const char *statement, size_t column, struct tsm_names *names)
 {
-    for (size_t i = 0; i < names->n; i++)
-        if (tsm_str_eq(tsm_str_of(names->names[i]), wanted))
-            return true;
-    return false;
-}
-
-static void propose(struct tsm_buf *out, const struct tsm_names *names, struct tsm_str wanted)
-{
-    const char *const *all = (const char *const *)names->names;
-    const char *similar = tsm_similar(all, names->n, sizeof *all, wanted);
-    if (similar)
-        tsm_buf_printf(out, "; did you mean '%s'?", similar);
-}
-
-static void propose_database(struct tsm_asker *a, const char *name, struct tsm_buf *out)
-{
-    struct tsm_names names;
-    if (tsm_ask_names(a, "SHOW DATABASES", 0, &names, NULL) == TSM_OK)
-        propose(out, &names, tsm_str_of(name));
-    tsm_names_release(&names);
+    struct tsm_names found;
+    int rc = tsm_ask_names(asker, statement, column, &found, NULL);
+    for (size_t i = 0; i < found.n; i++) {
+        TSM_GROW(names->names, names->n + 1, names->cap);
+        names->names[names->n++] = tsm_strdup(found.names[i]);
+    }
+    tsm_names_release(&found);
+    return rc == TSM_OK;
 }
 
 void tsm_hint_error(struct tsm_asker *a, struct tsm_err *err)
 {
-    static const char unknown[] = "database not found: ";
     struct tsm_buf text = {0};
     struct tsm_err old = *err;
-    const char *name = strstr(old.msg, unknown);
-    if (name)
-        propose_database(a, name + strlen(unknown), &text);
-    else if (strstr(old.msg, "time and *influxql.StringLiteral are not compatible"))
-        tsm_buf_puts(&text, "; a time is written as '2026-12-17' or '2026-12-17 08:15:00'");
-    else if (strstr(old.msg, "no user provided"))
+    if (strstr(old.msg, "no user provided"))
         tsm_buf_puts(&text, "; use -u NAME and TSM_PASSWORD. If nobody is an administrator yet: "
                             "CREATE USER NAME WITH PASSWORD '...' WITH ALL PRIVILEGES");
     else if (old.code == TSM_ECORRUPT && !strstr(old.msg, "tsm-inspect repair") &&
              !strstr(old.msg, "tsm-ship -d"))
         tsm_buf_puts(&text,
                      "; --skip-corrupt leaves it out, tsm-inspect repair saves what is sound");
+    else
+        tsm_hints_for_error(&(struct tsm_name_source){list_names, a}, old.msg, &text);
     if (text.len)
         tsm_err_set(err, old.code, "%s%s", old.msg, tsm_buf_cstr(&text));
     tsm_buf_release(&text);
-}
-
-/* ---- names of a query ------------------------------------------------------------------------ */
-
-struct hunt {
-    struct tsm_asker *asker;
-    struct tsm_buf *out;
-    const struct tsm_names *columns; /* fields, then tags */
-    size_t nfields;                  /* of the columns */
-    const struct tsm_source *from;
-    bool wants_field, wants_other; /* what the select list has */
-    struct tsm_buf seen;           /* names that were reported, each between zero bytes */
-    struct tsm_str measurement;
-};
-
-/* Whether it is a tag, and no field. */
-static bool is_tag(const struct hunt *h, struct tsm_str name)
-{
-    struct tsm_names fields = {.names = h->columns->names, .n = h->nfields};
-    return has_name(h->columns, name) && !has_name(&fields, name);
-}
-
-static bool check_variable(void *ctx, const struct tsm_expr *e)
-{
-    struct hunt *h = ctx;
-    if (e->kind != TSM_EXPR_VAR || tsm_expr_is_time(e) || has_name(h->columns, e->u.var.name))
-        return true;
-    struct tsm_buf key = {0};
-    tsm_buf_byte(&key, 0);
-    tsm_buf_str(&key, e->u.var.name);
-    tsm_buf_byte(&key, 0);
-    if (!h->seen.len || !memmem(h->seen.data, h->seen.len, key.data, key.len)) {
-        tsm_buf_str(&h->seen, tsm_buf_view(&key));
-        tsm_buf_printf(h->out, "'%.*s' has no field or tag '%.*s'", (int)h->measurement.n,
-                       h->measurement.p, (int)e->u.var.name.n, e->u.var.name.p);
-        propose(h->out, h->columns, e->u.var.name);
-        tsm_buf_byte(h->out, '\n');
-    }
-    tsm_buf_release(&key);
-    return true;
-}
-
-/* Only fields have values: a query for tags alone has no rows. */
-static bool check_selected(void *ctx, const struct tsm_expr *e)
-{
-    struct hunt *h = ctx;
-    if (e->kind == TSM_EXPR_VAR && is_tag(h, e->u.var.name))
-        h->wants_other = true;
-    else if (e->kind != TSM_EXPR_CALL && e->kind != TSM_EXPR_PAREN && e->kind != TSM_EXPR_BINARY)
-        h->wants_field = true;
-    return true;
-}
-
-/* The values of a tag that is compared with a text. */
-static void check_value(struct hunt *h, struct tsm_str tag, struct tsm_str value)
-{
-    struct tsm_names values;
-    struct tsm_buf query = {0};
-    tsm_buf_puts(&query, "SHOW TAG VALUES FROM ");
-    tsm_source_print(&query, h->from);
-    tsm_buf_puts(&query, " WITH KEY = ");
-    tsm_quote_ident(&query, tag);
-    if (tsm_ask_names(h->asker, tsm_buf_cstr(&query), 1, &values, NULL) == TSM_OK &&
-        !has_name(&values, value)) {
-        tsm_buf_printf(h->out, "no '%.*s' is '%.*s'", (int)tag.n, tag.p, (int)value.n, value.p);
-        propose(h->out, &values, value);
-        tsm_buf_byte(h->out, '\n');
-    }
-    tsm_names_release(&values);
-    tsm_buf_release(&query);
-}
-
-static bool check_comparison(void *ctx, const struct tsm_expr *e)
-{
-    struct hunt *h = ctx;
-    if (e->kind != TSM_EXPR_BINARY || e->u.binary.op != TSM_TOK_EQ)
-        return true;
-    const struct tsm_expr *left = tsm_expr_bare(e->u.binary.lhs);
-    const struct tsm_expr *right = tsm_expr_bare(e->u.binary.rhs);
-    if (left->kind != TSM_EXPR_VAR || !has_name(h->columns, left->u.var.name))
-        return true;
-    if (right->kind == TSM_EXPR_STRING && is_tag(h, left->u.var.name))
-        check_value(h, left->u.var.name, right->u.string);
-    if (right->kind == TSM_EXPR_VAR && !has_name(h->columns, right->u.var.name))
-        tsm_buf_printf(h->out, "a text has single quotes: '%.*s'\n", (int)right->u.var.name.n,
-                       right->u.var.name.p);
-    return true;
-}
-
-/* The fields and tags of a measurement. */
-static int ask_columns(struct tsm_asker *a, const struct tsm_source *s, struct tsm_names *names,
-                       size_t *nfields)
-{
-    struct tsm_names tags;
-    struct tsm_buf query = {0};
-    tsm_buf_puts(&query, "SHOW FIELD KEYS FROM ");
-    tsm_source_print(&query, s);
-    int rc = tsm_ask_names(a, tsm_buf_cstr(&query), 0, names, NULL);
-    *nfields = names->n;
-    tsm_buf_reset(&query);
-    tsm_buf_puts(&query, "SHOW TAG KEYS FROM ");
-    tsm_source_print(&query, s);
-    if (rc == TSM_OK)
-        rc = tsm_ask_names(a, tsm_buf_cstr(&query), 0, &tags, NULL);
-    else
-        tags = (struct tsm_names){0};
-    for (size_t i = 0; i < tags.n; i++) {
-        TSM_GROW(names->names, names->n + 1, names->cap);
-        names->names[names->n++] = tsm_strdup(tags.names[i]);
-    }
-    tsm_names_release(&tags);
-    tsm_buf_release(&query);
-    return rc;
-}
-
-static void check_columns(struct tsm_asker *a, const struct tsm_select *s,
-                          const struct tsm_source *from, struct tsm_buf *out)
-{
-    struct tsm_names columns;
-    struct hunt h = {
-        .asker = a, .out = out, .columns = &columns, .from = from, .measurement = from->name};
-    if (ask_columns(a, from, &columns, &h.nfields) == TSM_OK) {
-        for (size_t i = 0; i < s->nfields; i++) {
-            tsm_expr_walk(s->fields[i].expr, check_variable, &h);
-            tsm_expr_walk(s->fields[i].expr, check_selected, &h);
-        }
-        if (h.wants_other && !h.wants_field)
-            tsm_buf_puts(out, "SELECT needs a field: only tags are selected here\n");
-        tsm_expr_walk(s->condition, check_variable, &h);
-        tsm_expr_walk(s->condition, check_comparison, &h);
-        for (size_t i = 0; i < s->ndimensions; i++)
-            tsm_expr_walk(s->dimensions[i], check_variable, &h);
-    }
-    tsm_buf_release(&h.seen);
-    tsm_names_release(&columns);
-}
-
-static void check_select(struct tsm_asker *a, const struct tsm_select *s, struct tsm_buf *out)
-{
-    for (size_t i = 0; i < s->nsources; i++) {
-        const struct tsm_source *from = &s->sources[i];
-        struct tsm_names names;
-        struct tsm_buf query = {0};
-        if (from->subquery)
-            check_select(a, from->subquery, out);
-        if (from->subquery || from->regex)
-            continue;
-        tsm_buf_puts(&query, "SHOW MEASUREMENTS");
-        if (from->database.n) {
-            tsm_buf_puts(&query, " ON ");
-            tsm_quote_ident(&query, from->database);
-        }
-        if (tsm_ask_names(a, tsm_buf_cstr(&query), 0, &names, NULL) == TSM_OK) {
-            if (has_name(&names, from->name)) {
-                check_columns(a, s, from, out);
-            } else {
-                tsm_buf_printf(out, "no measurement '%.*s'", (int)from->name.n, from->name.p);
-                propose(out, &names, from->name);
-                tsm_buf_byte(out, '\n');
-            }
-        }
-        tsm_names_release(&names);
-        tsm_buf_release(&query);
-    }
 }
 
 void tsm_hint_names(struct tsm_asker *a, struct tsm_str query, struct tsm_buf *out)
 {
     struct tsm_ast ast = {0};
     if (tsm_parse_query(query, &ast, NULL) == TSM_OK)
-        for (size_t i = 0; i < ast.nstatements; i++)
-            if (ast.statements[i].kind == TSM_STATEMENT_SELECT)
-                check_select(a, ast.statements[i].u.select, out);
+        tsm_hints_for_empty(&(struct tsm_name_source){list_names, a}, &ast, out);
     tsm_ast_release(&ast);
 }

@@ -22,6 +22,7 @@ static const struct tsm_route routes[] = {
     {"OPTIONS", "/query", 0, tsm_api_preflight},
     {"GET", "/query", LOGIN | WAITS | GZIP, tsm_api_query},
     {"POST", "/query", LOGIN | BODY | WAITS | GZIP, tsm_api_query},
+    {"POST", "/hints", LOGIN | BODY | WAITS, tsm_api_hints},
     {"POST", "/source", LOGIN | BODY | WAITS, tsm_api_source},
     {"OPTIONS", "/write", 0, tsm_api_preflight},
     {"POST", "/write", LOGIN | BODY | WAITS | WRITES, tsm_api_write},

@@ -16,6 +16,8 @@ void tsm_api_query(struct tsm_request *r);
 /* bucket_routes.c, bucket_delete.c */
 void tsm_api_buckets(struct tsm_request *r);
 void tsm_api_delete(struct tsm_request *r);
+/* hints.c */
+void tsm_api_hints(struct tsm_request *r);
 /* edit.c */
 void tsm_api_edit(struct tsm_request *r);
 /* source.c */

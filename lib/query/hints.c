@@ -1,0 +1,229 @@
+/* query/hints.c: looks for names that do not exist, and for similar ones that do. */
+#include "query/hints.h"
+
+#include <string.h>
+
+#include "base/similar.h"
+#include "base/banned.h"
+
+static bool has_name(const struct tsm_names *names, struct tsm_str wanted)
+{
+    for (size_t i = 0; i < names->n; i++)
+        if (tsm_str_eq(tsm_str_of(names->names[i]), wanted))
+            return true;
+    return false;
+}
+
+static void propose(struct tsm_buf *out, const struct tsm_names *names, struct tsm_str wanted)
+{
+    const char *const *all = (const char *const *)names->names;
+    const char *similar = tsm_similar(all, names->n, sizeof *all, wanted);
+    if (similar)
+        tsm_buf_printf(out, "; did you mean '%s'?", similar);
+}
+
+static void propose_database(const struct tsm_name_source *source, struct tsm_str name,
+                             struct tsm_buf *out)
+{
+    struct tsm_names names = {0};
+    if (name.n > 1 && name.p[0] == '"' && name.p[name.n - 1] == '"') /* /write quotes the name */
+        name = tsm_str(name.p + 1, name.n - 2);
+    if (source->list(source->ctx, "SHOW DATABASES", 0, &names))
+        propose(out, &names, name);
+    tsm_names_release(&names);
+}
+
+/* The first row whose fragment is in the message counts, whatever its case. */
+static const struct {
+    const char *fragment, *hint;
+} error_hints[] = {
+    {"time and *influxql.StringLiteral are not compatible",
+     "a time is written as '2026-12-17' or '2026-12-17 08:15:00'"},
+    {"undefined function avg()", "did you mean mean()?"},
+    {"undefined function average()", "did you mean mean()?"},
+    {"found TABLES, expected CONTINUOUS, DATABASES", "did you mean SHOW MEASUREMENTS?"},
+    {"found INSERT, expected SELECT, DELETE",
+     "to write points, use tsm-ingest, or INSERT in the shell of tsm-query"},
+    {"invalid duration", "the units are ns, u, ms, s, m (minutes), h, d and w; "
+                         "GROUP BY also takes time(1mo) for months and time(1y) for years"},
+};
+
+void tsm_hints_for_error(const struct tsm_name_source *source, const char *message,
+                         struct tsm_buf *out)
+{
+    static const char unknown[] = "database not found: ";
+    const char *name = strstr(message, unknown);
+    if (name) {
+        propose_database(source, tsm_str_of(name + strlen(unknown)), out);
+        return;
+    }
+    for (size_t i = 0; i < sizeof error_hints / sizeof *error_hints; i++)
+        if (strcasestr(message, error_hints[i].fragment)) {
+            tsm_buf_printf(out, "; %s", error_hints[i].hint);
+            return;
+        }
+}
+
+/* ---- names of a query ------------------------------------------------------------------------ */
+
+struct hunt {
+    const struct tsm_name_source *source;
+    struct tsm_buf *out;
+    const struct tsm_names *columns; /* fields, then tags */
+    size_t nfields;                  /* of the columns */
+    const struct tsm_source *from;
+    bool wants_field, wants_other; /* what the select list has */
+    struct tsm_buf seen;           /* names that were reported, each between zero bytes */
+    struct tsm_str measurement;
+};
+
+/* Whether it is a tag, and no field. */
+static bool is_tag(const struct hunt *h, struct tsm_str name)
+{
+    struct tsm_names fields = {.names = h->columns->names, .n = h->nfields};
+    return has_name(h->columns, name) && !has_name(&fields, name);
+}
+
+static bool check_variable(void *ctx, const struct tsm_expr *e)
+{
+    struct hunt *h = ctx;
+    if (e->kind != TSM_EXPR_VAR || tsm_expr_is_time(e) || has_name(h->columns, e->u.var.name))
+        return true;
+    struct tsm_buf key = {0};
+    tsm_buf_byte(&key, 0);
+    tsm_buf_str(&key, e->u.var.name);
+    tsm_buf_byte(&key, 0);
+    if (!h->seen.len || !memmem(h->seen.data, h->seen.len, key.data, key.len)) {
+        tsm_buf_str(&h->seen, tsm_buf_view(&key));
+        tsm_buf_printf(h->out, "'%.*s' has no field or tag '%.*s'", (int)h->measurement.n,
+                       h->measurement.p, (int)e->u.var.name.n, e->u.var.name.p);
+        propose(h->out, h->columns, e->u.var.name);
+        tsm_buf_byte(h->out, '\n');
+    }
+    tsm_buf_release(&key);
+    return true;
+}
+
+/* Only fields have values: a query for tags alone has no rows. */
+static bool check_selected(void *ctx, const struct tsm_expr *e)
+{
+    struct hunt *h = ctx;
+    if (e->kind == TSM_EXPR_VAR && is_tag(h, e->u.var.name))
+        h->wants_other = true;
+    else if (e->kind != TSM_EXPR_CALL && e->kind != TSM_EXPR_PAREN && e->kind != TSM_EXPR_BINARY)
+        h->wants_field = true;
+    return true;
+}
+
+/* The values of a tag that is compared with a text. */
+static void check_value(struct hunt *h, struct tsm_str tag, struct tsm_str value)
+{
+    struct tsm_names values = {0};
+    struct tsm_buf query = {0};
+    tsm_buf_puts(&query, "SHOW TAG VALUES FROM ");
+    tsm_source_print(&query, h->from);
+    tsm_buf_puts(&query, " WITH KEY = ");
+    tsm_quote_ident(&query, tag);
+    if (h->source->list(h->source->ctx, tsm_buf_cstr(&query), 1, &values) &&
+        !has_name(&values, value)) {
+        tsm_buf_printf(h->out, "no '%.*s' is '%.*s'", (int)tag.n, tag.p, (int)value.n, value.p);
+        propose(h->out, &values, value);
+        tsm_buf_byte(h->out, '\n');
+    }
+    tsm_names_release(&values);
+    tsm_buf_release(&query);
+}
+
+static bool check_comparison(void *ctx, const struct tsm_expr *e)
+{
+    struct hunt *h = ctx;
+    if (e->kind != TSM_EXPR_BINARY || e->u.binary.op != TSM_TOK_EQ)
+        return true;
+    const struct tsm_expr *left = tsm_expr_bare(e->u.binary.lhs);
+    const struct tsm_expr *right = tsm_expr_bare(e->u.binary.rhs);
+    if (left->kind != TSM_EXPR_VAR || !has_name(h->columns, left->u.var.name))
+        return true;
+    if (right->kind == TSM_EXPR_STRING && is_tag(h, left->u.var.name))
+        check_value(h, left->u.var.name, right->u.string);
+    if (right->kind == TSM_EXPR_VAR && !has_name(h->columns, right->u.var.name))
+        tsm_buf_printf(h->out, "a text has single quotes: '%.*s'\n", (int)right->u.var.name.n,
+                       right->u.var.name.p);
+    return true;
+}
+
+/* The fields and tags of a measurement. */
+static bool ask_columns(const struct tsm_name_source *source, const struct tsm_source *s,
+                        struct tsm_names *names, size_t *nfields)
+{
+    struct tsm_buf query = {0};
+    tsm_buf_puts(&query, "SHOW FIELD KEYS FROM ");
+    tsm_source_print(&query, s);
+    bool known = source->list(source->ctx, tsm_buf_cstr(&query), 0, names);
+    *nfields = names->n;
+    tsm_buf_reset(&query);
+    tsm_buf_puts(&query, "SHOW TAG KEYS FROM ");
+    tsm_source_print(&query, s);
+    known = known && source->list(source->ctx, tsm_buf_cstr(&query), 0, names);
+    tsm_buf_release(&query);
+    return known;
+}
+
+static void check_columns(const struct tsm_name_source *source, const struct tsm_select *s,
+                          const struct tsm_source *from, struct tsm_buf *out)
+{
+    struct tsm_names columns = {0};
+    struct hunt h = {
+        .source = source, .out = out, .columns = &columns, .from = from, .measurement = from->name};
+    if (ask_columns(source, from, &columns, &h.nfields)) {
+        for (size_t i = 0; i < s->nfields; i++) {
+            tsm_expr_walk(s->fields[i].expr, check_variable, &h);
+            tsm_expr_walk(s->fields[i].expr, check_selected, &h);
+        }
+        if (h.wants_other && !h.wants_field)
+            tsm_buf_puts(out, "SELECT needs a field: only tags are selected here\n");
+        tsm_expr_walk(s->condition, check_variable, &h);
+        tsm_expr_walk(s->condition, check_comparison, &h);
+        for (size_t i = 0; i < s->ndimensions; i++)
+            tsm_expr_walk(s->dimensions[i], check_variable, &h);
+    }
+    tsm_buf_release(&h.seen);
+    tsm_names_release(&columns);
+}
+
+static void check_select(const struct tsm_name_source *source, const struct tsm_select *s,
+                         struct tsm_buf *out)
+{
+    for (size_t i = 0; i < s->nsources; i++) {
+        const struct tsm_source *from = &s->sources[i];
+        struct tsm_names names = {0};
+        struct tsm_buf query = {0};
+        if (from->subquery)
+            check_select(source, from->subquery, out);
+        if (from->subquery || from->regex)
+            continue;
+        tsm_buf_puts(&query, "SHOW MEASUREMENTS");
+        if (from->database.n) {
+            tsm_buf_puts(&query, " ON ");
+            tsm_quote_ident(&query, from->database);
+        }
+        if (source->list(source->ctx, tsm_buf_cstr(&query), 0, &names)) {
+            if (has_name(&names, from->name)) {
+                check_columns(source, s, from, out);
+            } else {
+                tsm_buf_printf(out, "no measurement '%.*s'", (int)from->name.n, from->name.p);
+                propose(out, &names, from->name);
+                tsm_buf_byte(out, '\n');
+            }
+        }
+        tsm_names_release(&names);
+        tsm_buf_release(&query);
+    }
+}
+
+void tsm_hints_for_empty(const struct tsm_name_source *source, const struct tsm_ast *ast,
+                         struct tsm_buf *out)
+{
+    for (size_t i = 0; i < ast->nstatements; i++)
+        if (ast->statements[i].kind == TSM_STATEMENT_SELECT)
+            check_select(source, ast->statements[i].u.select, out);
+}

@@ -1,0 +1,25 @@
+/* query/hints.h: explains failed queries and empty results, for tsm-query and the web page. */
+#ifndef TSM_QUERY_HINTS_H
+#define TSM_QUERY_HINTS_H
+
+#include "influxql/ast.h"
+#include "sys/fs.h"
+
+/* Tells the hints which names exist. list() appends one column of the result of a SHOW statement
+ * to `names`. If it returns false, the hints that need these names are left out. */
+struct tsm_name_source {
+    bool (*list)(void *ctx, const char *statement, size_t column, struct tsm_names *names);
+    void *ctx;
+};
+
+/* Appends the continuation of an error message, if there is one: "; did you mean 'plant'?" for
+ * "database not found: plnat". */
+void tsm_hints_for_error(const struct tsm_name_source *source, const char *message,
+                         struct tsm_buf *out);
+
+/* Appends a line for each measurement, field, tag or tag value of the query that does not exist,
+ * with the most similar name if there is one. */
+void tsm_hints_for_empty(const struct tsm_name_source *source, const struct tsm_ast *ast,
+                         struct tsm_buf *out);
+
+#endif
