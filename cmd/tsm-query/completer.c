@@ -35,6 +35,7 @@ static const char *const words[] = {
     "GROUP",
     "HAVING",
     "IN",
+    "INSERT",
     "INTO",
     "JOIN",
     "KEY",

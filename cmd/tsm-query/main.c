@@ -296,6 +296,7 @@ static int run_shell(struct run *r, struct tsm_asker *a, atomic_bool *stop, stru
     struct tsm_shell shell = {
         .asker = a,
         .result = r->result,
+        .insert_unit = given.precision ? tsm_precision_unit(tsm_str_of(given.precision)) : 0,
         .control = &control,
         .stop = stop,
         .names_policy = names_policy(),

@@ -25,6 +25,7 @@
 #include "sys/ruler.h"
 #include "tsm-query/completer.h"
 #include "tsm-query/hint.h"
+#include "tsm-query/insert.h"
 #include "tsm-query/policy.h"
 #include "tsm-query/line_editor.h"
 #include "influxql/parser.h"
@@ -36,7 +37,9 @@ static const char help_text[] =
     "\n"
     "  use DB          queries are about this database (or DB.POLICY)\n"
     "  format NAME     table, chart, csv, sheet, tsv, json, jsonl or line\n"
-    "  precision UNIT  rfc3339, or numbers: ns, u, ms, s, m, h\n"
+    "  precision UNIT  rfc3339, or numbers: ns, u, ms, s, m, h; also for insert\n"
+    "  insert POINT    writes line protocol: insert air,room=hall temperature=21.5\n"
+    "                  to another place: insert into [DB.]POLICY POINT\n"
     "  exit            or Ctrl-D\n"
     "\n"
     "Tab completes names, Ctrl-R searches in the history, Ctrl-C ends a query.\n";
@@ -224,6 +227,49 @@ static bool use_named(struct session *s, const char *text)
     return named;
 }
 
+/* Returns the text after a leading keyword and its blanks, or NULL if the keyword is not there. */
+static const char *after_keyword(const char *text, const char *keyword)
+{
+    text += strspn(text, " \t");
+    size_t n = strcspn(text, " \t");
+    if (n != strlen(keyword) || strncasecmp(text, keyword, n) != 0)
+        return NULL;
+    return text + n + strspn(text + n, " \t");
+}
+
+/* The text is [INTO [DB.]POLICY] POINT. As in influx, INTO holds only for this point. */
+static void insert(struct tsm_shell *shell, const char *text)
+{
+    struct tsm_insert in = {.database = shell->asker->options.database,
+                            .rp = shell->asker->options.rp,
+                            .unit = shell->insert_unit ? shell->insert_unit : 1};
+    struct tsm_buf first = {0}, second = {0};
+    struct tsm_err err = {0};
+    struct watch w;
+    const char *target = after_keyword(text, "into");
+    if (target) {
+        text = take_name(target, ". \t", &first);
+        in.rp = tsm_buf_view(&first);
+        if (text && *text == '.') {
+            text = take_name(text + 1, " \t", &second);
+            in.database = tsm_buf_view(&first);
+            in.rp = tsm_buf_view(&second);
+        }
+        if (!text || !strspn(text, " \t"))
+            text = "";
+    }
+    in.line = tsm_str_trim(tsm_str_of(text));
+    watch_start(&w, shell);
+    int rc = tsm_insert_run(shell->asker, &in, &err);
+    watch_end(&w);
+    if (rc != TSM_OK) {
+        tsm_hint_error(shell->asker, &err);
+        tell(err.msg);
+    }
+    tsm_buf_release(&first);
+    tsm_buf_release(&second);
+}
+
 /* Whether the line was one of ours. *done: the shell ends. */
 static bool command(struct session *s, const char *line, bool *done)
 {
@@ -242,7 +288,7 @@ static bool command(struct session *s, const char *line, bool *done)
             fprintf(stderr, "no format '%s'\n", argument);
     } else if (n == 2 && strcasecmp(name, "precision") == 0) {
         if (strcmp(unit, "rfc3339") == 0 || tsm_precision_unit(tsm_str_of(unit)))
-            o->epoch_unit = tsm_precision_unit(tsm_str_of(unit));
+            o->epoch_unit = s->shell->insert_unit = tsm_precision_unit(tsm_str_of(unit));
         else
             fprintf(stderr, "no precision '%s'\n", argument);
     } else
@@ -342,7 +388,11 @@ int tsm_shell_run(struct tsm_shell *shell, struct tsm_err *err)
         if (end == TSM_LINE_INTERRUPTED || strspn(tsm_buf_cstr(&text), " \t\n;") == text.len)
             continue;
         remember(e, &text);
-        answer(&s, tsm_buf_view(&text));
+        const char *point = after_keyword(tsm_buf_cstr(&text), "insert");
+        if (point)
+            insert(shell, point);
+        else
+            answer(&s, tsm_buf_view(&text));
         tsm_completer_forget(&s.completer); /* it may have made or dropped some */
     }
     tsm_line_editor_free(e);

@@ -14,6 +14,7 @@ struct tsm_shell {
     struct tsm_query_control *control; /* the same as the asker's; ended by Ctrl-C */
     atomic_bool *stop;                 /* that of the client; the same */
     const char *place;                 /* the directory or the server, for the greeting */
+    int64_t insert_unit;               /* of the timestamps of INSERT; 0: nanoseconds */
     bool names_policy;                 /* the asker's policy limits deletes */
 };
 

@@ -110,6 +110,73 @@ END_OF_KEYS
     [[ $output == *"a time is written as '2026-12-17' or '2026-12-17 08:15:00'"* ]]
 }
 
+@test "avg(), SHOW TABLES and time(1M) get hints that work" {
+    run -0 shell -b plant <<'END_OF_KEYS'
+SELECT AVG(temperature) FROM machine
+show tables
+SELECT mean(temperature) FROM machine GROUP BY time(1M)
+SELECT mean(temperature) FROM machine GROUP BY time(1mo) fill(none)
+exit
+END_OF_KEYS
+    [[ $output == *"undefined function avg(); did you mean mean()?"* ]]
+    [[ $output == *"; did you mean SHOW MEASUREMENTS?"* ]]
+    [[ $output == *"invalid duration; "*"time(1mo) for months"* ]]
+    [[ $output == *"2020-09-01T00:00:00Z  81.5"* ]]
+}
+
+# check_inserts COMMAND…: types into that shell, and checks its messages and the stored points.
+check_inserts() {
+    tsm-query -d data 'CREATE DATABASE "my.db";
+        CREATE RETENTION POLICY other ON plant DURATION INF REPLICATION 1'
+    run -0 "$@" <<'END_OF_KEYS'
+INSERT m v=0 0
+use plant
+INSERT m,at=a\ b v=1,s="it's; so" 1
+precision s
+insert into other m v=2 2
+INSERT INTO "my.db".autogen m v=3 3
+INSERT m v=4 4
+precision h
+INSERT intox v=5
+precision rfc3339
+INSERT m v=6 6
+INSERT m v="text" 7
+INSERT m
+INSERT INTO plnat.autogen m v=8 8
+INSERT INTO none m v=9 9
+exit
+END_OF_KEYS
+    echo "$output"
+    [[ $output == *"field type conflict"*"missing fields"*"database not found"*"policy not found"* ]]
+    diff - <(tsm-query -d data -b plant -f line \
+        'SELECT * FROM m; SELECT * FROM other.m; SELECT * FROM "my.db"..m') <<'END'
+m,at=a\ b s="it's; so",v=1 1
+m v=6 6
+m v=4 4000000000
+m v=2 2000000000
+m v=3 3000000000
+END
+    [[ $(tsm-query -d data -b plant 'SELECT v FROM intox WHERE time > now() - 2h') == *:00:00Z,5 ]]
+}
+
+@test "INSERT writes to a directory" {
+    check_inserts shell
+    [[ $output == *"INSERT needs a database"*"did you mean 'plant'?"* ]]
+    run -0 shell -b plant -f line --precision ms <<<$'INSERT INTO "x\nINSERT n v=1 5\nSELECT v FROM n\nexit'
+    [[ $output == *"expected INSERT [INTO"*"n v=1 5000000"* ]]
+}
+
+@test "INSERT writes to a server, as influx does" {
+    read -ra ports < <(free_ports 1)
+    launch 0 tsm-raftd -d data
+    ready 0
+    check_inserts python3 "$root/tests/tools/terminal.py" tsm-query -H "$(url 0)"
+    [[ $output == *"did you mean 'plant'?"* ]]
+    command -v influx || skip "there is no influx"
+    tsm-query -d data 'DROP DATABASE plant; DROP DATABASE "my.db"; CREATE DATABASE plant'
+    check_inserts python3 "$root/tests/tools/terminal.py" influx -host 127.0.0.1 -port "${ports[0]}"
+}
+
 @test "the history stays, without passwords" {
     shell -b plant <<<$'SHOW MEASUREMENTS\nCREATE USER u WITH PASSWORD \'secret\'\nexit'
     shell <<<"CREATE SUBSCRIPTION s ON plant.autogen DESTINATIONS ALL 'http://u:secret@127.0.0.1:1'
