@@ -1,6 +1,7 @@
 // api.js: asks the HTTP API of the server that this page comes from.
 
 const MOST_VALUES = 300000; // of an answer; what follows is not read
+const MOST_LOOKUPS = 20; // SHOW statements for the hints on one query
 
 let login = sessionStorage.getItem("login"); // "Basic …" of this tab; null: none
 let askForLogin = null; // async (text of the refusal) => [user, password]
@@ -118,6 +119,8 @@ async function* lines(stream) {
             yield* pieces.filter((p) => p.trim());
         }
         if (rest.trim()) yield rest;
+    } catch (e) {
+        throw e.name === "AbortError" ? e : new ApiError("The answer broke off.");
     } finally {
         reader.cancel().catch(() => {}); // who stops reading ends the query
     }
@@ -134,6 +137,29 @@ export async function rows(query, options = {}) {
             ...Object.fromEntries(s.columns.map((c, i) => [c, v[i]])),
         })),
     );
+}
+
+// What the server can tell about a query: {hints, range}; see net/api/hints.c. The outcome is {error}
+// or {empty}. Hints are optional, so a failure only leaves them out.
+export async function explain(query, options, outcome, signal) {
+    const body = new URLSearchParams({ q: query, params: options.params, ...outcome });
+    let found = { hints: "" };
+    try {
+        for (let round = 0; round < MOST_LOOKUPS; round++) {
+            const response = await request("hints", { method: "POST", body, signal });
+            if (!response.ok) break;
+            found = await response.json();
+            if (!found.needs) break;
+            const { statement, column } = found.needs;
+            const { results, cut } = await ask(statement, { db: options.db }, signal);
+            if (cut || !results[0] || results[0].error) break; // a name would seem to be missing
+            const names = results[0].series.flatMap((s) => s.values.map((v) => v[column] + "\n"));
+            body.set(statement, names.join(""));
+        }
+    } catch (e) {
+        if (!(e instanceof ApiError)) throw e;
+    }
+    return found;
 }
 
 // The whole answer as a file for spreadsheets. Throws an ApiError instead of giving a part of it.

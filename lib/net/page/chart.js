@@ -1,4 +1,5 @@
 // chart.js: numbers over time as lines, by dygraphs. The legend below has a button for each line.
+// Fields of different scale get their own charts, which share the time axis, zoom and cursor.
 import { $, el, name } from "./dom.js";
 import { formatTime, formatNumber } from "./table.js";
 
@@ -7,9 +8,12 @@ const MOST_LINES = 50;
 // of tsm-query has the same rule (lib/result/chart.c).
 const GAP = 2.5,
     NEIGHBOURS = 8;
+// Fields share a chart if each of them spans at least this part of its height.
+const LEAST_HEIGHT = 0.2;
 
-let graph = null;
-let lines = []; // {label, last, hidden}
+const charts = []; // {figure, graph, members}; members are indexes of lines
+let zoom = null; // [from, to] that the user has dragged
+let lines = []; // {label, last, low, high, hidden}
 let data = []; // see pivot()
 let zoomed = () => {};
 
@@ -48,7 +52,7 @@ export function pivot(results, intervals) {
         series.columns.forEach((column, c) => {
             if (c === 0 || !series.values.some((v) => isNumber(v[c]))) return;
             if (found.length === MOST_LINES) return void more++;
-            const line = { name: series.name, column, tags, last: null },
+            const line = { name: series.name, column, tags, last: null, low: Infinity, high: -Infinity },
                 at = found.push(line);
             const times = [];
             const put = (time, value) => {
@@ -62,6 +66,8 @@ export function pivot(results, intervals) {
                     value = isNumber(row[c]) ? Number(row[c]) : NaN;
                 times.push(time);
                 put(time, value);
+                if (value < line.low) line.low = value;
+                if (value > line.high) line.high = value;
                 if (isNumber(row[c]) && time >= newest) [newest, line.last] = [time, value];
             }
             for (const time of gaps(times)) put(time, NaN);
@@ -79,7 +85,36 @@ export function pivot(results, intervals) {
     return { lines: found, data, more };
 }
 
+// Returns the indexes of the lines for each chart. The lines of one field stay together, since they
+// are there to be compared.
+export function groupByScale(all) {
+    const span = (members) =>
+        Math.max(...members.map((i) => all[i].high)) - Math.min(...members.map((i) => all[i].low));
+    // A constant is flat in any chart, so its size stands for its scale. Zero fits every scale.
+    const scale = (field) => span(field) || Math.abs(all[field[0]].low) || Infinity;
+    const fit = (group) => Math.min(...group.map(scale)) >= LEAST_HEIGHT * span(group.flat());
+    const fields = new Map(),
+        groups = [];
+    all.forEach((line, i) => {
+        const key = JSON.stringify([line.name, line.column]);
+        fields.set(key, [...(fields.get(key) || []), i]);
+    });
+    for (const field of fields.values()) {
+        const group = groups.find((g) => fit([...g, field]));
+        if (group) group.push(field);
+        else groups.push([field]);
+    }
+    return groups.map((group) => group.flat());
+}
+
+function caption(members) {
+    const several = lines.some((line) => line.name !== lines[0].name);
+    const titles = members.map((i) => (several ? lines[i].name + " " : "") + lines[i].column);
+    return name([...new Set(titles)].join(", "));
+}
+
 function legend() {
+    const focused = document.activeElement?.dataset.line;
     $("legend").replaceChildren(
         ...lines.map((line, i) =>
             el(
@@ -91,8 +126,32 @@ function legend() {
             ),
         ),
     );
-    showValues(null);
+    $("legend").children[focused]?.focus({ preventScroll: true });
+    showCursor(null);
 }
+
+// Marks the row with this index in all charts; null: none.
+function showCursor(index) {
+    const row = data[index];
+    for (const { graph } of charts) {
+        if (row) graph.setSelection(index);
+        else graph.clearSelection();
+    }
+    $("cursor").hidden = !row;
+    if (row) $("cursor").style.left = charts[0].graph.toDomXCoord(row[0]) + "px";
+    showValues(row);
+}
+
+// A zoom that shows all rows is not kept, or it would hide those that a refresh adds.
+function zoomAll(from, to) {
+    zoom = from > data[0][0] || to < data.at(-1)[0] ? [from, to] : null;
+    for (const { graph } of charts) graph.updateOptions({ dateWindow: zoom });
+    showCursor(null);
+    zoomed(from, to);
+}
+
+// A chart that was hidden while the window changed has taken a width of 0.
+export const resizeCharts = () => charts.forEach(({ graph }) => graph.resize());
 
 // Those of a row of the data; null: the last ones.
 function showValues(row) {
@@ -105,33 +164,46 @@ function showValues(row) {
         });
 }
 
-function options() {
+function options(members) {
     return {
-        colors: lines.map((_, i) => css("--line-" + (i % 8))),
-        visibility: lines.map((l) => !l.hidden),
+        colors: members.map((i) => css("--line-" + (i % 8))),
+        visibility: members.map((i) => !lines[i].hidden),
         gridLineColor: css("--border"),
         axisLineColor: css("--border"),
     };
 }
 
-export function showChart({ lines: found, data: rows }, range) {
+const restyle = () => charts.forEach(({ graph, members }) => graph.updateOptions(options(members)));
+
+export function showChart({ lines: found, data: rows }, range, keepZoom) {
+    if (!keepZoom) zoom = null;
     const wasHidden = new Set(lines.filter((l) => l.hidden).map((l) => l.label));
     lines = found;
     data = rows;
     lines.forEach((l) => (l.hidden = wasHidden.has(l.label)));
     $("picture").hidden = data.length < 2;
-    if (data.length < 2) return;
-    const all = {
-        ...options(),
-        file: data,
-        dateWindow: range ? [range.from, range.to] : null,
-        valueRange: null,
-        labels: ["time", ...lines.map((_, i) => String(i))], // names stay out of dygraphs
-        drawPoints: data.length < 50,
-        pointSize: 2,
-    };
-    if (graph) graph.updateOptions(all);
-    else make(all);
+    const groups = data.length < 2 ? [] : groupByScale(lines);
+    for (const { figure, graph } of charts.splice(groups.length)) {
+        graph.destroy();
+        figure.remove();
+    }
+    groups.forEach((members, n) => {
+        const all = {
+            ...options(members),
+            // Every chart has all times, so that an index means the same row in each.
+            file: data.map((row) => [row[0], ...members.map((i) => row[i + 1])]),
+            dateWindow: range ? [range.from, range.to] : zoom,
+            valueRange: null,
+            labels: ["time", ...members.map(String)], // names stay out of dygraphs
+            drawPoints: data.length < 50,
+            pointSize: 2,
+        };
+        if (charts[n]) charts[n].graph.updateOptions(all);
+        else charts[n] = make(all);
+        charts[n].members = members;
+        charts[n].figure.firstChild.replaceChildren(caption(members));
+    });
+    resizeCharts();
     legend();
 }
 
@@ -158,7 +230,9 @@ function make(all) {
     for (const touch of ["touchstart", "touchmove", "touchend"]) delete mouse[touch];
     Dygraph.PLUGINS = Dygraph.PLUGINS.filter((plugin) => plugin !== Dygraph.Plugins.Legend); // ours is below
     const { file, ...rest } = all;
-    graph = new Dygraph($("chart"), file, {
+    const figure = el("figure", {}, el("figcaption"), el("div", { className: "plot" }));
+    $("chart").append(figure);
+    const graph = new Dygraph(figure.lastChild, file, {
         ...rest,
         interactionModel: mouse,
         connectSeparatedPoints: true,
@@ -170,10 +244,11 @@ function make(all) {
             y: { axisLabelWidth: 52, axisLabelFormatter: tick },
             x: { ticker: Dygraph.dateTicker, axisLabelFormatter: date, drawGrid: false },
         },
-        highlightCallback: (event, x, points, row) => showValues(data[row]),
-        unhighlightCallback: () => showValues(null),
-        zoomCallback: (from, to) => zoomed(from, to),
+        highlightCallback: (event, x, points, row) => showCursor(row),
+        unhighlightCallback: () => showCursor(null),
+        zoomCallback: zoomAll,
     });
+    return { figure, graph };
 }
 
 // onZoom(from, to) is called when a range was dragged in the chart.
@@ -184,9 +259,8 @@ export function prepareChart(onZoom) {
         if (!line) return;
         line.hidden = !line.hidden;
         event.target.closest("button").setAttribute("aria-pressed", !line.hidden);
-        graph.updateOptions(options());
+        restyle();
     };
-    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () =>
-        graph?.updateOptions(options()),
-    );
+    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", restyle);
+    new ResizeObserver(() => requestAnimationFrame(resizeCharts)).observe($("chart"));
 }

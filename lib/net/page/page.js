@@ -1,15 +1,34 @@
 // page.js: starts the page, runs queries, and keeps the query in the address.
 //
-// What the address has behind "#" (db, q, last or from and to, view) is all that a link needs.
+// What the address has behind "#" (db, q, last or from and to, refresh, view) is all that a link needs.
 import { $, el, save } from "./dom.js";
-import { ApiError, ChangeRefused, ask, logOut, onLogin, rows, sheet, user } from "./api.js";
+import {
+    ApiError,
+    ChangeRefused,
+    ask,
+    explain,
+    logOut,
+    onLogin,
+    rows,
+    sheet,
+    user,
+} from "./api.js";
 import { remember, setDatabase, setQuery, showEditor, showError } from "./editor.js";
 import { groupsByTime, measurementOf, pointsOf, usesRange } from "./influxql.js";
-import { bounds, fromAddress, parameters, setRange, showRange, step, toAddress } from "./range.js";
-import { pivot, prepareChart, showChart } from "./chart.js";
+import {
+    bounds,
+    fromAddress,
+    parameters,
+    setRange,
+    showOwnRange,
+    showRange,
+    step,
+    toAddress,
+} from "./range.js";
+import { pivot, prepareChart, resizeCharts, showChart } from "./chart.js";
 import { schema, showTree } from "./tree.js";
 import { showServer, hideServer } from "./server.js";
-import { formatCount, tables } from "./table.js";
+import { formatCount, renewTables, tables } from "./table.js";
 
 // "Trusted types": the browser refuses every text that a script makes markup of, but for those that
 // went through here. dygraphs writes the labels of its axes in that way: they stay text.
@@ -18,45 +37,101 @@ window.trustedTypes?.createPolicy("default", {
 });
 
 let running = null; // ends the query under way
+let repeatable = null; // {query, db} that was run last, unless it changes data or has a syntax error
+let timer = 0; // of the next refresh
+let overdue = false; // a refresh was left out because nobody could see it
 
 const options = () => ({ db: $("database").value, params: parameters() });
 
 /* ---- queries ---- */
 
 // mayChange: the reader has pressed Run. A link or another range of time never changes data.
-async function run({ keepAddress = false, mayChange = false } = {}) {
+function run({ keepAddress = false, mayChange = false } = {}) {
     const query = $("query").value.trim();
     if (!query) return;
-    running?.abort();
-    const own = (running = new AbortController());
     showError("");
     $("status").textContent = "…";
-    if (!keepAddress) writeAddress(query);
-    const began = performance.now();
+    $("hints").textContent = "";
+    showOwnRange(null);
+    if (keepAddress) $("to-data").href = location.hash;
+    else writeAddress(query);
+    repeatable = { query, db: $("database").value };
+    load(repeatable, { mayChange });
+}
+
+// Runs a query in place of the one under way, and shows its result, hints and range.
+async function load({ query, db }, mode) {
+    running?.abort();
+    clearTimeout(timer);
+    overdue = false;
+    const { signal } = (running = new AbortController());
     try {
-        const given = options();
-        let changes = false;
-        const answer = await ask(query, given, own.signal).catch((e) => {
-            if (!(mayChange && e instanceof ChangeRefused)) throw e;
-            changes = true;
-            return ask(query, { ...given, read_only: false }, own.signal);
-        });
-        remember($("database").value, query);
-        showAnswer(query, answer, performance.now() - began);
-        if (changes) showDatabases();
-    } catch (e) {
-        if (own !== running || e.name === "AbortError") return;
-        if (!(e instanceof ApiError)) throw e;
-        if (e instanceof ChangeRefused) {
-            $("status").textContent = "This query may change data. Read it before you press Run.";
-            return;
+        const given = { db, params: parameters() };
+        const outcome = await execute(query, given, mode, signal);
+        if (!outcome || (usesRange(query) && !outcome.error && !outcome.empty)) return;
+        const { hints, range = null } = await explain(query, given, outcome, signal);
+        if (!outcome.error) {
+            $("hints").textContent = hints;
+            showOwnRange(usesRange(query) ? null : range);
+        } else if (hints && $("error").textContent) {
+            // Typing removes the error, and then it must not come back.
+            showError($("error").textContent.replace(outcome.error, (error) => error + hints));
         }
-        $("status").textContent = "";
-        showError(e.message);
+    } catch (e) {
+        if (!signal.aborted) throw e;
+    } finally {
+        if (!signal.aborted) {
+            running = null;
+            scheduleRefresh();
+        }
     }
 }
 
-function showAnswer(query, { results, cut }, took) {
+// Returns {error} or {empty} for explain(), or null if the query waits for Run. again: it is a refresh.
+async function execute(query, given, { mayChange, again }, signal) {
+    const began = performance.now();
+    try {
+        let changes = false;
+        const answer = await ask(query, given, signal).catch((e) => {
+            if (!(e instanceof ChangeRefused)) throw e;
+            repeatable = null;
+            if (!mayChange) throw e;
+            changes = true;
+            return ask(query, { ...given, read_only: false }, signal);
+        });
+        if (!again) remember(given.db, query);
+        showAnswer(query, answer, performance.now() - began, again);
+        if (changes) showDatabases();
+        const error = answer.results.find((r) => r?.error)?.error;
+        return error ? { error } : { empty: answer.results.every((r) => !r.series.length) };
+    } catch (e) {
+        if (signal.aborted || !(e instanceof ApiError)) throw e;
+        if (e instanceof ChangeRefused) {
+            $("status").textContent = "This query may change data. Read it before you press Run.";
+            return null;
+        }
+        if (e.message.startsWith("error parsing query")) repeatable = null;
+        $("status").textContent = "";
+        showError(e.message);
+        return { error: e.message };
+    }
+}
+
+// The interval begins when a query has ended, so requests never overlap.
+function scheduleRefresh() {
+    const seconds = Number($("refresh").value);
+    clearTimeout(timer);
+    overdue = false;
+    if (seconds && repeatable && !running) timer = setTimeout(refresh, 1000 * seconds);
+}
+
+// The query box is neither read nor written here: the user may be typing the next query.
+function refresh() {
+    overdue = document.hidden || $("data").hidden;
+    if (!overdue) load(repeatable, { again: true });
+}
+
+function showAnswer(query, { results, cut }, took, again) {
     const all = results.flatMap((r) => r.series),
         count = all.reduce((n, s) => n + s.values.length, 0);
     const lines = pivot(results, groupsByTime(query)),
@@ -64,7 +139,8 @@ function showAnswer(query, { results, cut }, took) {
     // The first interval may begin before the range.
     const range = bounds(),
         first = lines.data.find((row) => row[0] > range.from - step(range))?.[0] ?? range.from;
-    showChart(lines, ranged ? { from: Math.min(first, range.from), to: range.to } : null);
+    showChart(lines, ranged ? { from: Math.min(first, range.from), to: range.to } : null, again);
+    if (count) $("hints").textContent = "";
     showError(
         results
             .map((r) => r.error)
@@ -92,7 +168,8 @@ function showAnswer(query, { results, cut }, took) {
               )
             : "",
     );
-    $("answer").replaceChildren(...tables(results));
+    if (again) renewTables($("answer"), tables(results));
+    else $("answer").replaceChildren(...tables(results));
 }
 
 // What the server refuses is shown as an error.
@@ -126,9 +203,15 @@ async function findData(query) {
 
 /* ---- the address ---- */
 
+function withRefresh(parts) {
+    const address = new URLSearchParams(parts);
+    if ($("refresh").value) address.set("refresh", $("refresh").value);
+    else address.delete("refresh");
+    return "#" + address;
+}
+
 function writeAddress(query) {
-    const address =
-        "#" + new URLSearchParams({ db: $("database").value, q: query, ...toAddress() });
+    const address = withRefresh({ db: $("database").value, q: query, ...toAddress() });
     if (address !== location.hash) history.pushState(null, "", address);
     $("to-data").href = address;
 }
@@ -143,8 +226,13 @@ function readAddress() {
     $("to-data").ariaCurrent = server ? null : "page";
     hideServer();
     if (server) return showServer();
-    if (!address.has("q") || ($("query").value === address.get("q") && $("answer").firstChild))
+    resizeCharts();
+    if (!address.has("q") || (location.hash === $("to-data").hash && $("answer").firstChild)) {
+        if (overdue) refresh();
         return;
+    }
+    $("refresh").value = address.get("refresh");
+    if ($("refresh").selectedIndex < 0) $("refresh").value = "";
     fromAddress(address);
     setQuery(address.get("q"), address.get("db"));
     run({ keepAddress: true });
@@ -196,6 +284,12 @@ $("ask").onsubmit = (event) => {
     event.preventDefault();
     run({ mayChange: true });
 };
+$("refresh").onchange = () => {
+    $("to-data").href = withRefresh(location.hash.slice(1));
+    history.replaceState(null, "", $("to-data").href);
+    scheduleRefresh();
+};
+document.onvisibilitychange = () => overdue && refresh();
 $("menu").onclick = () => openMenu(!document.body.classList.contains("menu"));
 $("log-out").onclick = logOut;
 window.onpopstate = readAddress; // also when the reader changes what is behind "#"

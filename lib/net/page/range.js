@@ -12,6 +12,7 @@ const STEPS = [
 const LINES = 300; // intervals in a range, about
 
 let range = { last: "1h" }; // or {from, to} in milliseconds since 1970
+let own = null; // the range that the query itself has; see showOwnRange()
 let changed = () => {};
 
 const seconds = (last) => parseInt(last) * UNITS[last.at(-1)];
@@ -62,17 +63,43 @@ function move(by, times) {
 const local = (t) =>
     new Date(t - new Date(t).getTimezoneOffset() * 60000).toISOString().slice(0, 19);
 
+// Shows the range of a query that does not use $from: {from, to, last} in milliseconds, where an open
+// end is missing. The controls cannot change such a range. null shows the chosen range again.
+export function showOwnRange(found) {
+    if (!own && !found) return; // the user may be typing a date
+    own = found && { ...found, last: found.last ? duration(found.last) : "" };
+    refresh();
+}
+
+function duration(ms) {
+    const unit = Object.entries({ s: 1, ...UNITS }).findLast(([, s]) => ms % (1000 * s) === 0);
+    const choice = CHOICES.find((c) => 1000 * seconds(c) === ms);
+    return choice || (unit ? ms / 1000 / unit[1] + unit[0] : ms + "ms");
+}
+
 function refresh() {
     const select = $("range").querySelector("select");
     if (!select) return;
-    if (range.last && ![...select.options].some((o) => o.value === range.last))
-        select.append(el("option", { value: range.last }, "last " + range.last));
-    select.value = range.last || "";
-    const { from, to } = bounds(),
-        [a, b] = $("range").querySelectorAll("input");
-    a.value = local(from);
-    b.value = local(to);
-    a.parentElement.hidden = b.parentElement.hidden = !!range.last;
+    const { last } = own || range,
+        { from, to } = own || bounds();
+    const open = from === undefined ? (to === undefined ? "all time" : "until") : "since";
+    const value = last || (from === undefined || to === undefined ? open : "");
+    select.querySelector(".own")?.remove();
+    if (![...select.options].some((o) => o.value === value))
+        select.append(el("option", { value, className: own ? "own" : "" }, last && "last ", value));
+    select.value = value;
+    $("range")
+        .querySelectorAll("input")
+        .forEach((input, i) => {
+            const time = [from, to][i];
+            input.value = time === undefined ? "" : local(time);
+            input.parentElement.hidden = !!last || time === undefined;
+        });
+    for (const control of $("range").querySelectorAll("button, select, input"))
+        control.disabled = !!own;
+    $("range").title = own
+        ? "The query sets this range. To choose one here, write WHERE time >= $from AND time < $to."
+        : "";
 }
 
 export function showRange(onChange) {

@@ -82,6 +82,22 @@ export function table(columns, rows, caption = "") {
     );
 }
 
+// Replaces the tables in an element by newer ones, with the same length, scroll position and focus.
+export function renewTables(parent, next) {
+    const before = [...parent.children].map((e) => ({
+        rows: e.querySelector("tbody").rows.length,
+        position: { top: e.scrollTop, left: e.scrollLeft },
+        focused: e.contains(document.activeElement),
+    }));
+    parent.replaceChildren(...next);
+    next.slice(0, before.length).forEach((e, i) => {
+        const more = e.lastChild;
+        while (!more.hidden && e.querySelector("tbody").rows.length < before[i].rows) more.click();
+        e.scrollTo(before[i].position);
+        if (before[i].focused) e.focus({ preventScroll: true });
+    });
+}
+
 export function tables(results) {
     const groups = new Map();
     for (const s of results.flatMap((r) => r.series)) {
