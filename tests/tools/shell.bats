@@ -148,7 +148,7 @@ INSERT INTO none m v=9 9
 exit
 END_OF_KEYS
     echo "$output"
-    [[ $output == *"field type conflict"*"missing fields"*"database not found"*"policy not found"* ]]
+    [[ $output == *"type conflict"*"missing fields"*"database not found"*"policy not found"* ]]
     diff - <(tsm-query -d data -b plant -f line \
         'SELECT * FROM m; SELECT * FROM other.m; SELECT * FROM "my.db"..m') <<'END'
 m,at=a\ b s="it's; so",v=1 1
@@ -163,7 +163,8 @@ END
 @test "INSERT writes to a directory" {
     check_inserts shell
     [[ $output == *"INSERT needs a database"*"did you mean 'plant'?"* ]]
-    run -0 shell -b plant -f line --precision ms <<<$'INSERT INTO "x\nINSERT n v=1 5\nSELECT v FROM n\nexit'
+    run -0 shell -b plant -f line --precision ms \
+        <<<$'INSERT INTO "x\nINSERT n v=1 5\nSELECT v FROM n\nexit'
     [[ $output == *"expected INSERT [INTO"*"n v=1 5000000"* ]]
 }
 

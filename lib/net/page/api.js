@@ -139,8 +139,8 @@ export async function rows(query, options = {}) {
     );
 }
 
-// What the server can tell about a query: {hints, range}; see net/api/hints.c. The outcome is {error}
-// or {empty}. Hints are optional, so a failure only leaves them out.
+// What the server can tell about a query: {hints, range}; see net/api/hints.c. The outcome is
+// {error} or {empty}. Hints are optional, so a failure only leaves them out.
 export async function explain(query, options, outcome, signal) {
     const body = new URLSearchParams({ q: query, params: options.params, ...outcome });
     let found = { hints: "" };

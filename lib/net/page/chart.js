@@ -52,7 +52,7 @@ export function pivot(results, intervals) {
         series.columns.forEach((column, c) => {
             if (c === 0 || !series.values.some((v) => isNumber(v[c]))) return;
             if (found.length === MOST_LINES) return void more++;
-            const line = { name: series.name, column, tags, last: null, low: Infinity, high: -Infinity },
+            const line = { name: series.name, column, tags, last: null },
                 at = found.push(line);
             const times = [];
             const put = (time, value) => {
@@ -66,8 +66,10 @@ export function pivot(results, intervals) {
                     value = isNumber(row[c]) ? Number(row[c]) : NaN;
                 times.push(time);
                 put(time, value);
-                if (value < line.low) line.low = value;
-                if (value > line.high) line.high = value;
+                if (isNumber(row[c])) {
+                    line.low = Math.min(line.low ?? value, value);
+                    line.high = Math.max(line.high ?? value, value);
+                }
                 if (isNumber(row[c]) && time >= newest) [newest, line.last] = [time, value];
             }
             for (const time of gaps(times)) put(time, NaN);
@@ -87,7 +89,7 @@ export function pivot(results, intervals) {
 
 // Returns the indexes of the lines for each chart. The lines of one field stay together, since they
 // are there to be compared.
-export function groupByScale(all) {
+function groupByScale(all) {
     const span = (members) =>
         Math.max(...members.map((i) => all[i].high)) - Math.min(...members.map((i) => all[i].low));
     // A constant is flat in any chart, so its size stands for its scale. Zero fits every scale.

@@ -1,6 +1,6 @@
 // page.js: starts the page, runs queries, and keeps the query in the address.
 //
-// What the address has behind "#" (db, q, last or from and to, refresh, view) is all that a link needs.
+// The part behind "#" (db, q, last or from and to, refresh, view) is all that a link needs.
 import { $, el, save } from "./dom.js";
 import {
     ApiError,
@@ -37,7 +37,7 @@ window.trustedTypes?.createPolicy("default", {
 });
 
 let running = null; // ends the query under way
-let repeatable = null; // {query, db} that was run last, unless it changes data or has a syntax error
+let repeatable = null; // the last {query, db}, unless it changes data or has a syntax error
 let timer = 0; // of the next refresh
 let overdue = false; // a refresh was left out because nobody could see it
 
@@ -87,7 +87,8 @@ async function load({ query, db }, mode) {
     }
 }
 
-// Returns {error} or {empty} for explain(), or null if the query waits for Run. again: it is a refresh.
+// Returns {error} or {empty} for explain(), or null if the query waits for Run.
+// `again` marks a refresh.
 async function execute(query, given, { mayChange, again }, signal) {
     const began = performance.now();
     try {

@@ -63,8 +63,8 @@ function move(by, times) {
 const local = (t) =>
     new Date(t - new Date(t).getTimezoneOffset() * 60000).toISOString().slice(0, 19);
 
-// Shows the range of a query that does not use $from: {from, to, last} in milliseconds, where an open
-// end is missing. The controls cannot change such a range. null shows the chosen range again.
+// Shows the range of a query that does not use $from: {from, to, last} in milliseconds, where an
+// open end is missing. The controls cannot change such a range. null shows the chosen range.
 export function showOwnRange(found) {
     if (!own && !found) return; // the user may be typing a date
     own = found && { ...found, last: found.last ? duration(found.last) : "" };
