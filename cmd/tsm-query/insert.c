@@ -57,6 +57,8 @@ int tsm_insert_run(struct tsm_asker *a, const struct tsm_insert *in, struct tsm_
     else if (!points.n)
         rc = tsm_err_set(err, TSM_EPARSE,
                          "expected INSERT [INTO [DB.]POLICY] NAME[,TAG=TEXT] FIELD=VALUE [TIME]");
+    else if (!a->client && (!a->options.dir || a->options.nfiles))
+        rc = tsm_err_set(err, TSM_EUSAGE, "INSERT needs a data directory or a server, not files");
     else if (!in->database.n)
         rc = tsm_err_set(err, TSM_EUSAGE, "INSERT needs a database; choose one with: use DB");
     else if (a->client)

@@ -168,6 +168,12 @@ END
     [[ $output == *"expected INSERT [INTO"*"n v=1 5000000"* ]]
 }
 
+@test "INSERT is refused in a shell on files" {
+    echo 'm v=1 1' >points.lp
+    run -0 shell points.lp <<<$'INSERT INTO plant.autogen m v=2 2\nexit'
+    [[ $output == *"INSERT needs a data directory or a server"* ]]
+}
+
 @test "INSERT writes to a server, as influx does" {
     read -ra ports < <(free_ports 1)
     launch 0 tsm-raftd -d data
