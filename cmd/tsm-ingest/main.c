@@ -29,6 +29,7 @@
 #include "net/client/remote_writer.h"
 #include "store/disk/data_dir.h"
 #include "store/engine/load.h"
+#include "tsm-ingest/stored_rows.h"
 #include "base/banned.h"
 
 enum {
@@ -258,6 +259,8 @@ static void warn(void *ctx, const char *message)
 static void tell_of_csv(void *ctx, enum tsm_csv_news news, const char *message)
 {
     struct run *run = ctx;
+    if (news == TSM_CSV_ADVICE && (opt.common.quiet || opt.dry_run)) /* -n prints all options */
+        return;
     run->lost_rows |= news == TSM_CSV_FAILURE;
     if (news == TSM_CSV_DECIDED) {
         tsm_buf_reset(&run->decided);
@@ -267,8 +270,8 @@ static void tell_of_csv(void *ctx, enum tsm_csv_news news, const char *message)
                                 : news == TSM_CSV_HINT && opt.common.quiet)
         return;
     clear_progress(ctx);
-    tsm_complain(&program, "%s%s",
-                 news == TSM_CSV_DECIDED || news == TSM_CSV_FAILURE ? "" : "warning: ", message);
+    tsm_complain(&program, "%s%s", news == TSM_CSV_HINT || news == TSM_CSV_LOSS ? "warning: " : "",
+                 message);
 }
 
 static bool wait_for_room(void *ctx, enum tsm_room_event event, const char *message)
@@ -443,18 +446,24 @@ static int run_statement(void *ctx, struct tsm_str text, struct tsm_err *err)
     return tsm_import_statement(d->engine, d->writer, opt.dry_run, text, err);
 }
 
-/* Without an answer the file alone decides. What is wrong with the place shows when it is written
- * to. */
-static void describe(void *ctx, struct tsm_str database, struct tsm_str measurement,
-                     struct tsm_csv_known *known)
+static struct tsm_asker asker_of(const struct run *run, struct tsm_str database)
 {
-    struct tsm_asker asker = {.client = ((struct run *)ctx)->to->client,
+    return (struct tsm_asker){.client = run->to->client,
                               .options = {.fs = &tsm_fs_posix,
                                           .dir = opt.common.data,
                                           .database = database,
                                           .rp = tsm_str_of(opt.common.rp),
                                           .jobs = tsm_jobs(&program),
                                           .memory = opt.common.memory}};
+}
+
+/* Without an answer the file alone decides. What is wrong with the place shows when it is written
+ * to. */
+static void describe(void *ctx, struct tsm_str database, struct tsm_str measurement,
+                     struct tsm_csv_known *known)
+{
+    struct tsm_asker asker = asker_of(ctx, database);
+    tsm_stored_location(&asker, &opt.common, &known->location);
     struct tsm_err err;
     if (!asker.client && !tsm_fs_exists(&tsm_fs_posix, opt.common.data))
         return;
@@ -464,6 +473,20 @@ static void describe(void *ctx, struct tsm_str database, struct tsm_str measurem
                      "warning: csv: the tags and types that exist are not known: %s; to store all "
                      "files alike, give --tags and --types",
                      err.msg);
+}
+
+static bool fetch(void *ctx, struct tsm_str database, const struct tsm_csv_request *request,
+                  struct tsm_points *rows)
+{
+    struct tsm_asker asker = asker_of(ctx, database);
+    struct tsm_err err;
+    if (!asker.client && !tsm_fs_exists(&tsm_fs_posix, opt.common.data))
+        return false;
+    int rc = tsm_stored_rows(&asker, request, rows, &err);
+    if (rc != TSM_OK && rc != TSM_ENOTFOUND && rc != TSM_EACCESS)
+        tsm_complain(&program, "warning: csv: the input is not compared with stored rows: %s",
+                     err.msg);
+    return rc == TSM_OK;
 }
 
 /* What a server has taken is durable. */
@@ -645,6 +668,7 @@ int main(int argc, char **argv)
     load.warn = warn;
     load.statement = run_statement;
     load.describe = describe;
+    load.fetch = fetch;
     load.csv_news = tell_of_csv;
     load.ctx = &run;
     if (!opt.common.quiet)

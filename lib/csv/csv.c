@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "csv/history.h"
 #include "csv/json.h"
 #include "csv/series.h"
 #include "base/banned.h"
@@ -158,6 +159,8 @@ int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line
         return tsm_jsonl_settle(csv->json, part, line, err);
     const struct tsm_csv_outcome *o = &part->outcome;
     int rc = holds(csv, o) ? TSM_OK : parse_again(csv, part, line, err);
+    if (rc == TSM_OK)
+        rc = tsm_csv_check_history(csv, part->points, err);
     if (rc != TSM_OK)
         return rc;
     settle_points(csv, part, line);

@@ -24,6 +24,7 @@ enum tsm_csv_news {
     TSM_CSV_HINT,    /* something may not be as the user wants it */
     TSM_CSV_LOSS,    /* something of the file will not be found in the database */
     TSM_CSV_FAILURE, /* the same, because of a wrong decision: the load has failed */
+    TSM_CSV_ADVICE,  /* nothing is wrong, but later files may need an option */
 };
 
 /* The file, and where its points go. */

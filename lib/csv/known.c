@@ -1,4 +1,4 @@
-/* csv/known.c: a map from measurement and name. The empty name says that it was asked for. */
+/* csv/known.c: a map from measurement and name. The empty name stands for the measurement. */
 #include "csv/known.h"
 
 #include "base/alloc.h"
@@ -15,8 +15,8 @@ static uint32_t find(struct tsm_csv_known *k, struct tsm_str measurement, struct
     return tsm_map_get(&k->places, tsm_buf_view(&k->key), tsm_hash(tsm_buf_view(&k->key)));
 }
 
-void tsm_csv_known_add(struct tsm_csv_known *k, struct tsm_str measurement, struct tsm_str name,
-                       unsigned bits)
+struct tsm_csv_name *tsm_csv_known_name(struct tsm_csv_known *k, struct tsm_str measurement,
+                                        struct tsm_str name)
 {
     uint32_t at = find(k, measurement, name);
     if (at == TSM_MAP_NONE) {
@@ -26,15 +26,41 @@ void tsm_csv_known_add(struct tsm_csv_known *k, struct tsm_str measurement, stru
         k->names[at] = (struct tsm_csv_name){0};
         tsm_map_put(&k->places, key, tsm_hash(key), at);
     }
-    k->names[at].bits |= bits;
+    return &k->names[at];
+}
+
+void tsm_csv_known_add(struct tsm_csv_known *k, struct tsm_str measurement, struct tsm_str name,
+                       unsigned bits)
+{
+    tsm_csv_known_name(k, measurement, name)->bits |= bits;
+    if (k->asking)
+        tsm_csv_known_name(k, measurement, TSM_STR(""))->stored = true;
+}
+
+struct tsm_csv_period *tsm_csv_known_period(struct tsm_csv_known *k, struct tsm_str measurement)
+{
+    return &tsm_csv_known_name(k, measurement, TSM_STR(""))->period;
+}
+
+void tsm_csv_known_rows(struct tsm_csv_known *k, const struct tsm_csv_request *request,
+                        struct tsm_points *rows)
+{
+    const struct tsm_csv_name *m = tsm_csv_known_name(k, request->measurement, TSM_STR(""));
+    if (!k->fetch || k->unreadable || (!m->stored && (m->asked || k->questions > SINGLE_QUESTIONS)))
+        return;
+    k->unreadable = !k->fetch(k->ctx, request, rows);
+    if (k->unreadable)
+        rows->n = 0;
 }
 
 unsigned tsm_csv_known_get(struct tsm_csv_known *k, struct tsm_str measurement, struct tsm_str name)
 {
     if (k->ask && measurement.n && k->questions <= SINGLE_QUESTIONS &&
-        find(k, measurement, TSM_STR("")) == TSM_MAP_NONE) {
+        !tsm_csv_known_name(k, measurement, TSM_STR(""))->asked) {
+        k->asking = true;
         k->ask(k->ctx, k->questions++ < SINGLE_QUESTIONS ? measurement : TSM_STR(""), k);
-        tsm_csv_known_add(k, measurement, TSM_STR(""), 0);
+        k->asking = false;
+        tsm_csv_known_name(k, measurement, TSM_STR(""))->asked = true;
     }
     uint32_t at = find(k, measurement, name);
     return at == TSM_MAP_NONE ? 0 : k->names[at].bits;
@@ -43,8 +69,7 @@ unsigned tsm_csv_known_get(struct tsm_csv_known *k, struct tsm_str measurement, 
 struct tsm_str tsm_csv_known_unit(struct tsm_csv_known *k, struct tsm_str measurement,
                                   struct tsm_str name, struct tsm_str unit)
 {
-    tsm_csv_known_add(k, measurement, name, 0);
-    struct tsm_csv_name *known = &k->names[find(k, measurement, name)];
+    struct tsm_csv_name *known = tsm_csv_known_name(k, measurement, name);
     if (!known->unit.n)
         known->unit = tsm_arena_str(&k->keys, unit);
     return known->unit;
@@ -55,6 +80,7 @@ void tsm_csv_known_release(struct tsm_csv_known *k)
     tsm_map_release(&k->places);
     tsm_free(k->names);
     tsm_buf_release(&k->key);
+    tsm_buf_release(&k->location);
     tsm_arena_release(&k->keys);
-    *k = (struct tsm_csv_known){.ask = k->ask, .ctx = k->ctx};
+    *k = (struct tsm_csv_known){.ask = k->ask, .fetch = k->fetch, .ctx = k->ctx};
 }

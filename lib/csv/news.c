@@ -30,7 +30,7 @@ void tsm_csv_tell(struct tsm_csv *csv, enum tsm_csv_news news, uint64_t line, co
 
 /* ---- options to paste ------------------------------------------------------------------------ */
 
-void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str value)
+static void add_argument(struct tsm_buf *out, struct tsm_str value)
 {
     static const char safe[] = "%+,-./:=@_";
     bool plain = value.n > 0;
@@ -39,7 +39,7 @@ void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str va
         plain &= ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') ||
                  memchr(safe, c, sizeof safe - 1);
     }
-    tsm_buf_printf(out, " --%s %s", name, plain ? "" : "'");
+    tsm_buf_puts(out, plain ? " " : " '");
     for (size_t i = 0; i < value.n; i++) {
         if (value.p[i] == '\'')
             tsm_buf_puts(out, "'\\''");
@@ -47,6 +47,24 @@ void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str va
             tsm_buf_byte(out, (uint8_t)value.p[i]);
     }
     tsm_buf_puts(out, plain ? "" : "'");
+}
+
+void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str value)
+{
+    tsm_buf_printf(out, " --%s", name);
+    add_argument(out, value);
+}
+
+void tsm_csv_add_retagging(const struct tsm_csv *csv, struct tsm_str measurement,
+                           struct tsm_str field, struct tsm_buf *out)
+{
+    const bool dash = tsm_str_starts(measurement, TSM_STR("-")) ||
+                      tsm_str_starts(field, TSM_STR("-"));
+    tsm_buf_puts(out, "tsm-edit");
+    tsm_buf_str(out, tsm_buf_view(&csv->context.known->location));
+    tsm_buf_puts(out, dash ? " -- field-to-tag" : " field-to-tag");
+    add_argument(out, measurement.n ? measurement : TSM_STR("MEASUREMENT"));
+    add_argument(out, field);
 }
 
 static void add_word(struct tsm_buf *out, const char *name, const char *value)
@@ -62,6 +80,18 @@ void tsm_csv_add_name(struct tsm_buf *list, struct tsm_str name)
         tsm_buf_puts(list, name.p[i] == ',' ? "\\" : "");
         tsm_buf_byte(list, (uint8_t)name.p[i]);
     }
+}
+
+void tsm_csv_add_item(struct tsm_buf *out, const char *option, struct tsm_str given,
+                      struct tsm_str name, struct tsm_str value)
+{
+    struct tsm_buf list = {0};
+    tsm_buf_str(&list, given);
+    tsm_csv_add_name(&list, name);
+    tsm_buf_byte(&list, ':');
+    tsm_buf_str(&list, value);
+    tsm_csv_add_option(out, option, tsm_buf_view(&list));
+    tsm_buf_release(&list);
 }
 
 /* Empties the list. */

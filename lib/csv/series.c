@@ -90,19 +90,30 @@ static void add_cause(const struct tsm_csv_table *t, const struct tsm_csv_keys *
     tsm_buf_puts(out, "different rows have the same time, and would replace each other");
     if (line)
         tsm_buf_printf(out, " (line %" PRIu64 ")", line);
-    for (size_t i = 0; i < t->ncolumns; i++) {
-        if (keys->columns[i] && t->columns[i].stored) {
-            tsm_buf_printf(out, "; '%.*s' is stored as a field, so a new measurement is best",
-                           TSM_CSV_SHOWN(t->columns[i].name));
-            break;
-        }
-    }
     if (keys->zone)
         tsm_buf_puts(out, "; clocks are put back at that hour, so name the zone of the file");
 }
 
-static int refuse(const struct tsm_csv_table *t, const struct tsm_csv_keys *keys, uint64_t line,
-                  struct tsm_err *err)
+/* --tags alone would leave the name a field in the stored rows, and split their history. */
+static void add_retagging(const struct tsm_csv *csv, const struct tsm_csv_table *t,
+                          const bool *tags, struct tsm_buf *out)
+{
+    bool any = false;
+    for (size_t i = 0; i < t->ncolumns && csv->context.known->ask; i++) {
+        if (!tags[i] || !t->columns[i].stored)
+            continue;
+        if (any)
+            tsm_buf_puts(out, " && ");
+        else
+            tsm_buf_printf(out, "; '%.*s' is stored as a field, so before you give --tags, run: ",
+                           TSM_CSV_SHOWN(t->columns[i].name));
+        tsm_csv_add_retagging(csv, t->measurement, t->columns[i].name, out);
+        any = true;
+    }
+}
+
+static int refuse(const struct tsm_csv *csv, const struct tsm_csv_table *t,
+                  const struct tsm_csv_keys *keys, uint64_t line, struct tsm_err *err)
 {
     struct tsm_buf text = {0}, tags = {0};
     add_cause(t, keys, line, &text);
@@ -122,6 +133,7 @@ static int refuse(const struct tsm_csv_table *t, const struct tsm_csv_keys *keys
         tsm_buf_printf(&text, "%s --duplicates keep or%s --duplicates last", given, given);
     else
         tsm_buf_printf(&text, "%s or --duplicates keep or --duplicates last", given);
+    add_retagging(csv, t, keys->columns, &text);
     int rc = tsm_err_set(err, TSM_EUSAGE, "csv: %s", tsm_buf_cstr(&text));
     tsm_buf_release(&text);
     tsm_buf_release(&tags);
@@ -262,7 +274,7 @@ int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
     if (keys.verdict == TSM_CSV_SURE && !(tsm_csv_lacks_time(t) && t->guessed))
         tsm_csv_make_tags(csv, t, keys.columns);
     else if (keys.verdict && t->guessed && !csv->table)
-        rc = refuse(t, &keys, keys.line <= v.lines ? csv->layout.lines + keys.line : 0, err);
+        rc = refuse(csv, t, &keys, keys.line <= v.lines ? csv->layout.lines + keys.line : 0, err);
     t->leading = leading_fields(t);
     if (rc == TSM_OK && csv->context.samples && t->guessed && !csv->table && has_constants(t, true))
         rc = compare_with_earlier_files(csv, t, rows, err);

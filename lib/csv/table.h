@@ -52,10 +52,11 @@ struct tsm_csv_kind {
     unsigned known; /* bits of csv/known.h */
     /* The decimal mark by which 1.234 is read, and 1,234; 0: such a cell is ambiguous. */
     char point_by, comma_by;
-    bool takes_commas;   /* 1,5 is a number */
-    struct tsm_str unit; /* that its numbers may have */
-    bool unit_found;     /* in the cells; else it was given */
-    bool dropped;        /* while the type was open, many plain words were taken for no value */
+    bool either_point, either_comma; /* the sample has such a cell */
+    bool takes_commas;               /* 1,5 is a number */
+    struct tsm_str unit;             /* that its numbers may have */
+    bool unit_found;                 /* in the cells; else it was given */
+    bool dropped;  /* while the type was open, many plain words were taken for no value */
     bool unmarked; /* no cell had either mark so far: the three above are decided by the first */
     bool hasty;    /* it has strings because of its first few cells */
     bool told;     /* of that; only for the thread that settles */
@@ -171,6 +172,9 @@ struct tsm_csv {
     uint64_t doubt;         /* the line of an unchecked row that is likely to clash */
     const char *clash_zone; /* would explain all clashes */
     uint64_t valueless, dropped;
+    /* For csv/history.h. */
+    struct tsm_csv_period checked; /* points of these times need no comparison with stored rows */
+    bool unusual_order;            /* only the dates of the sample have shown their order */
 };
 
 void tsm_csv_tell(struct tsm_csv *csv, enum tsm_csv_news news, uint64_t line, const char *fmt, ...)
@@ -321,6 +325,12 @@ void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part);
 void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str value);
 /* Appends a name to the list of an option. */
 void tsm_csv_add_name(struct tsm_buf *list, struct tsm_str name);
+/* Appends " --option LIST", with one more item NAME:VALUE than the user has given. */
+void tsm_csv_add_item(struct tsm_buf *out, const char *option, struct tsm_str given,
+                      struct tsm_str name, struct tsm_str value);
+/* Appends the shell command that turns a stored field into a tag. */
+void tsm_csv_add_retagging(const struct tsm_csv *csv, struct tsm_str measurement,
+                           struct tsm_str field, struct tsm_buf *out);
 void tsm_csv_add_time_columns(const struct tsm_csv_table *t, struct tsm_buf *out); /* --time */
 /* Appends --skip and --columns, which replace the header by names that can be stored. */
 void tsm_csv_add_renaming(const struct tsm_csv *csv, const struct tsm_csv_table *t,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/time.h"
+#include "csv/history.h"
 #include "csv/time_sample.h"
 #include "base/banned.h"
 
@@ -11,12 +12,13 @@ enum { DMY, MDY, YMD, ORDERS, HOUR = 3600, DAY = 24 * HOUR, WEEK = 7 };
 
 struct reading {
     size_t misses;
-    size_t near;     /* changes of the date by a week at most */
-    bool new_month;  /* one of them leads into another month */
-    int64_t night;   /* the shortest step of them, in seconds */
-    bool later_day;  /* some date is not the first of its month */
-    bool inner_day;  /* nor near its end */
-    int least, most; /* years */
+    size_t near;         /* changes of the date by a week at most */
+    bool new_month;      /* one of them leads into another month */
+    int64_t night;       /* the shortest step of them, in seconds */
+    bool later_day;      /* some date is not the first of its month */
+    bool inner_day;      /* nor near its end */
+    int least, most;     /* years */
+    int64_t first, last; /* the earliest and the latest day, since 1970 */
 };
 
 struct dates {
@@ -35,6 +37,8 @@ static void note_reading(struct reading *r, int order, const struct tsm_csv_mome
     tsm_date_of_days(m->days[order], &year, &month, &day);
     r->later_day |= day > 1;
     r->inner_day |= day > 1 && day < 28;
+    r->first = !r->least || m->days[order] < r->first ? m->days[order] : r->first;
+    r->last = !r->least || m->days[order] > r->last ? m->days[order] : r->last;
     r->least = !r->least || year < r->least ? year : r->least;
     r->most = year > r->most ? year : r->most;
     int64_t days = m->days[order] - before->days[order];
@@ -187,6 +191,74 @@ static int ask_order(struct tsm_csv_time_sample *s, const struct dates *d, unsig
         first == YMD || !(orders & TSM_CSV_MDY) ? "year" : "month", options);
 }
 
+static int day_of_month(int64_t days)
+{
+    int year, month, day;
+    tsm_date_of_days(days, &year, &month, &day);
+    return day;
+}
+
+/* Returns the order by which the file begins on the newest stored day or the next, or -1. No other
+ * order may make it a file of the stored period, or the next one of a monthly series. */
+static int continuing(const struct tsm_csv *csv, const struct dates *d, unsigned orders,
+                      int64_t newest)
+{
+    int found = -1;
+    int64_t oldest;
+    for (int i = 0; i < ORDERS; i++)
+        if (orders >> i & 1 && !d->by[i].misses && d->by[i].first >= newest &&
+            d->by[i].first <= newest + 1)
+            found = i;
+    for (int i = 0; i < ORDERS && found >= 0; i++) {
+        const struct reading *r = &d->by[i];
+        if (i == found || !(orders >> i & 1))
+            continue;
+        if (day_of_month(r->first) == day_of_month(newest) ||
+            (r->first <= newest + WEEK &&
+             (!tsm_csv_stored_day(csv, false, &oldest) || r->last >= oldest - WEEK)))
+            return -1;
+    }
+    return found;
+}
+
+/* Returns the order by which the file follows the newest stored day if that was wrongly read with
+ * the day first, or -1. For example, 24.03.05 and 24.03.06 would be stored a year apart. */
+static int continuing_misread(const struct dates *d, unsigned orders, int64_t newest)
+{
+    int left, middle, right;
+    int64_t meant;
+    tsm_date_of_days(newest, &right, &middle, &left);
+    if (!d->step || !d->by[DMY].later_day)
+        return -1;
+    if (orders & TSM_CSV_YMD && tsm_date_days(2000 + left, middle, right % 100, &meant) &&
+        d->by[YMD].first == meant + 1)
+        return YMD;
+    return orders & TSM_CSV_MDY && tsm_date_days(right, left, middle, &meant) &&
+                   d->by[MDY].first == meant + 1
+               ? MDY
+               : -1;
+}
+
+/* Refuses to assume the day first if the stored rows clearly fit another order. */
+static int check_day_first(const struct tsm_csv *csv, const struct dates *d, unsigned orders,
+                           struct tsm_err *err)
+{
+    int64_t newest;
+    if (!d->differ || is_one(orders) || !tsm_csv_stored_day(csv, true, &newest))
+        return TSM_OK;
+    const int next = continuing(csv, d, orders, newest);
+    const int other = next < 0 ? continuing_misread(d, orders, newest) : next;
+    if (other <= DMY)
+        return TSM_OK;
+    return tsm_err_set(
+        err, TSM_EUSAGE,
+        "csv: the dates, as %.*s, continue the earlier rows only if the %s is first%s "
+        "give --date-order %s or --date-order dmy",
+        TSM_CSV_SHOWN(d->example), other == YMD ? "year" : "month",
+        next < 0 ? " in those, too; if so, load all files into a new measurement:" : ":",
+        tsm_csv_order_name(1u << other));
+}
+
 static int decide_order(struct tsm_csv_time_sample *s, const struct dates *d, int this_year,
                         struct tsm_err *err)
 {
@@ -199,6 +271,9 @@ static int decide_order(struct tsm_csv_time_sample *s, const struct dates *d, in
     } else if (is_monthly(d, first, near)) {
         *order = 1u << first;
     } else if (d->dotted && keeps_day_first(d, orders, near, this_year)) {
+        int rc = check_day_first(s->csv, d, orders, err);
+        if (rc != TSM_OK)
+            return rc;
         if (near != DMY && orders & TSM_CSV_YMD && d->differ)
             tsm_csv_tell(s->csv, TSM_CSV_HINT, 0,
                          "dates as %.*s are read with the day first; if it is the year, give "
@@ -208,8 +283,14 @@ static int decide_order(struct tsm_csv_time_sample *s, const struct dates *d, in
     } else if (is_one(orders) && (d->dotted || 20 * d->by[first].misses < d->n)) {
         *order = orders;
     } else if (d->differ || d->by[first].misses) {
-        return ask_order(s, d, orders, first, err);
+        int64_t newest;
+        int next = tsm_csv_stored_day(s->csv, true, &newest) ? continuing(s->csv, d, orders, newest)
+                                                             : -1;
+        if (next < 0)
+            return ask_order(s, d, orders, first, err);
+        *order = 1u << next;
     }
+    s->csv->unusual_order = *order && !is_one(stated) && !(d->dotted && *order == TSM_CSV_DMY);
     return TSM_OK;
 }
 

@@ -270,6 +270,8 @@ static void decide_marks(const struct tsm_csv *csv, struct tsm_csv_kind *k)
 {
     const size_t *forms = k->tally->forms;
     bool points = forms[TSM_CSV_POINT] > 0;
+    k->either_point = forms[TSM_CSV_EITHER_POINT] > 0;
+    k->either_comma = forms[TSM_CSV_EITHER_COMMA] > 0;
     k->takes_commas = !refuses_commas(csv);
     k->unmarked = !k->decided && !points && !forms[TSM_CSV_COMMA] && !k->tally->any_mark;
     if (csv->opt->decimal == ',' || (k->takes_commas && has_commas(k->tally))) {
@@ -313,19 +315,6 @@ static enum tsm_type type_of_others(const struct tsm_csv_kind *k)
     return boolean && !knows_only(k, TSM_STRING) ? TSM_BOOLEAN : TSM_STRING;
 }
 
-/* Appends " --option LIST", with one more item than the user has given. */
-static void add_item(struct tsm_buf *out, const char *option, struct tsm_str given,
-                     struct tsm_str name, struct tsm_str value)
-{
-    struct tsm_buf list = {0};
-    tsm_buf_str(&list, given);
-    tsm_csv_add_name(&list, name);
-    tsm_buf_byte(&list, ':');
-    tsm_buf_str(&list, value);
-    tsm_csv_add_option(out, option, tsm_buf_view(&list));
-    tsm_buf_release(&list);
-}
-
 static void add_nulls(const struct tsm_csv *csv, struct tsm_buf *out, const struct tsm_str *words,
                       size_t n)
 {
@@ -350,7 +339,7 @@ static void hint(struct tsm_csv *csv, const struct tsm_csv_kind *k, struct tsm_s
     struct tsm_buf text = {0};
     begin_message(&text, k, cell, what);
     if (type)
-        add_item(&text, "types", csv->opt->types, k->name, tsm_str_of(type));
+        tsm_csv_add_item(&text, "types", csv->opt->types, k->name, tsm_str_of(type));
     tsm_csv_tell(csv, TSM_CSV_HINT, 0, "%s", tsm_buf_cstr(&text));
     tsm_buf_release(&text);
 }
@@ -390,14 +379,14 @@ void tsm_csv_add_cell_advice(const struct tsm_csv *csv, const struct tsm_csv_kin
         tsm_buf_puts(out, "; if the file has decimal commas, give --decimal ,");
     } else if (numeric && !k->unit.n && tsm_csv_amount(cell, &a) && tsm_csv_base_unit(a.unit).n) {
         tsm_buf_puts(out, "; if the whole column has this unit, give");
-        add_item(out, "units", csv->opt->units, k->name, a.unit);
+        tsm_csv_add_item(out, "units", csv->opt->units, k->name, a.unit);
     } else if (!form) {
         tsm_buf_puts(out, "; to discard such cells, give");
         add_nulls(csv, out, &cell, 1);
     }
     tsm_buf_puts(out, "; for another type, load into a new measurement with");
-    add_item(out, "types", csv->opt->types, k->name,
-             tsm_str_of(numeric && form && k->type != TSM_FLOAT ? "float" : "string"));
+    tsm_csv_add_item(out, "types", csv->opt->types, k->name,
+                     tsm_str_of(numeric && form && k->type != TSM_FLOAT ? "float" : "string"));
 }
 
 /* Tells how the texts of a column become numbers, or no values. False: there is nothing to say. */
@@ -419,7 +408,7 @@ static bool tell_of_texts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
                      k->type == TSM_STRING
                          ? ", which are stored as text; for numbers in a new measurement give"
                          : ", which are no plain numbers; for numbers give");
-        add_item(&what, "units", csv->opt->units, k->name, n->amounts.unit);
+        tsm_csv_add_item(&what, "units", csv->opt->units, k->name, n->amounts.unit);
     } else {
         tsm_buf_puts(&what, " among its numbers;");
         offer_nulls(csv, n, &what);
@@ -518,7 +507,7 @@ static bool find_objection(const struct tsm_csv *csv, const struct tsm_csv_kind 
         begin_message(out, k, n->amounts.first, "");
         tsm_buf_printf(out, " and '%.*s': to convert them, name the unit of the stored numbers, as",
                        TSM_CSV_SHOWN(n->amounts.scaled));
-        add_item(out, "units", csv->opt->units, k->name, TSM_STR("UNIT"));
+        tsm_csv_add_item(out, "units", csv->opt->units, k->name, TSM_STR("UNIT"));
     } else if (!numbers && n->marked + n->forms[TSM_CSV_EITHER_POINT] >= 5 && n->ntexts &&
                n->ntexts <= 2) {
         begin_message(out, k, n->text[0], " among its numbers:");
@@ -536,7 +525,7 @@ static int check_reading(const struct tsm_csv *csv, const struct tsm_csv_kind *k
         return TSM_OK;
     if (find_objection(csv, k, &text) && !k->given) {
         tsm_buf_puts(&text, " or for text");
-        add_item(&text, "types", csv->opt->types, k->name, TSM_STR("string"));
+        tsm_csv_add_item(&text, "types", csv->opt->types, k->name, TSM_STR("string"));
     }
     int rc = text.len ? tsm_err_set(err, TSM_EUSAGE, "csv: %s", tsm_buf_cstr(&text)) : TSM_OK;
     tsm_buf_release(&text);
@@ -562,7 +551,7 @@ static int check_marks(const struct tsm_csv *csv, const struct tsm_csv_kind *k, 
 static void tell_of_dropped(struct tsm_csv *csv, const struct tsm_csv_kind *k)
 {
     struct tsm_buf option = {0};
-    add_item(&option, "types", csv->opt->types, k->name, TSM_STR("string"));
+    tsm_csv_add_item(&option, "types", csv->opt->types, k->name, TSM_STR("string"));
     tsm_csv_tell(csv, TSM_CSV_FAILURE, 0,
                  "'%.*s' turns out to have text, but its first words were taken for \"no value\"; "
                  "to store them, load the file again with%s",
@@ -635,7 +624,7 @@ static void tell_of_unit(struct tsm_csv *csv, const struct tsm_csv_kind *k)
     tsm_buf_printf(&text, ", in %.*s; %s", TSM_CSV_SHOWN(k->unit),
                    knows_numbers(k) ? "if the field has another one so far, name that instead in"
                                     : "to convert later files to it, give");
-    add_item(&text, "units", csv->opt->units, k->name, k->unit);
+    tsm_csv_add_item(&text, "units", csv->opt->units, k->name, k->unit);
     tsm_csv_tell(csv, knows_numbers(k) ? TSM_CSV_LOSS : TSM_CSV_HINT, 0, "%s", tsm_buf_cstr(&text));
     tsm_buf_release(&text);
 }

@@ -237,8 +237,8 @@ names() {
     printf 'time,p\n2024-01-01,900 W\n' >first.csv
     table 'time,p\n@,1.2 kW\n' --measurement m first.csv
     gave 0 'p=900 p=1200'
-    run -0 tsm-ingest -q m.csv
-    [[ $output == *'if the field has another one so far'* ]]
+    run -2 tsm-ingest -q m.csv
+    [[ $output == *'if the field has another one so far'*'give --units p:W or'* ]]
     table 'date,hour,v\n2024-01-01,0,1\n2024-01-01,1,2\n'
     printf 'date,hour,v\n2024-01-01,2,3\n' >m.csv
     run tsm-ingest m.csv

@@ -64,7 +64,7 @@ series() {
     has 0 3 'm,room=a m,room=b'
     fresh --measurement m n.csv
     run tsm-ingest m.csv
-    [[ $output == *"'room' is stored as a field"*'give --tags room or'* ]]
+    [[ $output == *'give --tags room or'*"'room' is stored as a field"* ]]
     has 2 1 m
 }
 

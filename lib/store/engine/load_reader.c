@@ -90,13 +90,20 @@ static void describe(void *reader, struct tsm_str measurement, struct tsm_csv_kn
     r->opt->describe(r->opt->ctx, r->csv_database, measurement, known);
 }
 
+static bool fetch(void *reader, const struct tsm_csv_request *request, struct tsm_points *rows)
+{
+    const struct tsm_load_reader *r = reader;
+    return r->opt->fetch && r->opt->fetch(r->opt->ctx, r->csv_database, request, rows);
+}
+
 int tsm_load_reader_init(struct tsm_load_reader *r, const struct tsm_fs *fs,
                          const struct tsm_load_options *opt, size_t piece, struct tsm_err *err)
 {
     *r = (struct tsm_load_reader){.fs = fs, .opt = opt, .piece = piece, .fd = -1};
     r->longest = opt->memory < LONGEST_LINE ? opt->memory : LONGEST_LINE;
     r->csv_database = opt->database;
-    r->known = (struct tsm_csv_known){.ask = opt->describe ? describe : NULL, .ctx = r};
+    r->known = (struct tsm_csv_known){
+        .ask = opt->describe ? describe : NULL, .fetch = fetch, .ctx = r};
     r->samples.memory = opt->memory / 8;
     return check_paths(r, err);
 }

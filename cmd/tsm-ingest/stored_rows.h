@@ -1,0 +1,16 @@
+/* tsm-ingest/stored_rows.h: reads the stored rows with which a CSV file is compared. */
+#ifndef TSM_INGEST_STORED_ROWS_H
+#define TSM_INGEST_STORED_ROWS_H
+
+#include "cli/asker.h"
+#include "cli/options.h"
+#include "csv/known.h"
+
+/* Appends the requested rows. Returns TSM_ENOTFOUND if the database or policy does not exist. */
+int tsm_stored_rows(struct tsm_asker *a, const struct tsm_csv_request *request,
+                    struct tsm_points *rows, struct tsm_err *err);
+/* Sets `out` to the options that lead another tool to the same rows. They have no password. */
+void tsm_stored_location(const struct tsm_asker *a, const struct tsm_common *common,
+                         struct tsm_buf *out);
+
+#endif

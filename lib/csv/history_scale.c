@@ -1,0 +1,187 @@
+/* csv/history_scale.c: finds numbers that would be stored on another scale than earlier ones, such
+ * as 1.039 after 950, or 1.2 kW after 950 W. It compares orders of magnitude. */
+#include <math.h>
+
+#include "csv/history.h"
+#include "csv/unit.h"
+#include "base/banned.h"
+
+enum {
+    CELLS = 10000,    /* about this many values are compared, of the file and of the database */
+    MEASUREMENTS = 8, /* the most measurements of one file whose rows are fetched */
+    MANY = 10,        /* this many whole numbers show that a field has no fractions */
+};
+
+/* Adds the numbers of a point to the magnitudes of their fields in `set`. */
+static void add_point(struct tsm_csv_known *set, struct tsm_str measurement,
+                      const struct tsm_points *points, const struct tsm_point *p)
+{
+    for (size_t i = 0; i < p->nfields; i++) {
+        const struct tsm_field *f = &points->fields[p->first_field + i];
+        const double v = fabs(tsm_csv_number_of(f));
+        if (v == 0)
+            continue;
+        struct tsm_csv_magnitude *m = &tsm_csv_known_name(set, measurement, f->name)->magnitude;
+        const double exponent = log10(v);
+        m->largest = m->n++ ? fmax(m->largest, exponent) : exponent;
+        m->mean += (exponent - m->mean) / (double)m->n;
+        m->fractions |= v != floor(v);
+        m->three_decimals |= v != round(v * 100) / 100;
+        m->ungrouped |= v < 1 || v >= 1000 || v != round(v * 1000) / 1000;
+    }
+}
+
+/* Uses the stored rows nearest to the file: those of its period, else before it, else after it. */
+static void add_stored(const struct tsm_csv *csv, struct tsm_csv_known *set,
+                       struct tsm_str measurement, struct tsm_csv_period times)
+{
+    struct tsm_csv_request request = {.measurement = measurement,
+                                      .start = &times.last,
+                                      .backward = true,
+                                      .limit = CELLS / csv->table->ncolumns + MANY};
+    struct tsm_points rows = {0};
+    tsm_csv_known_rows(csv->context.known, &request, &rows);
+    request.backward = false;
+    if (!rows.n)
+        tsm_csv_known_rows(csv->context.known, &request, &rows);
+    const bool covered = rows.n && rows.points[0].time == times.last;
+    for (size_t i = 0; i < rows.n && (!covered || rows.points[i].time >= times.first); i++)
+        add_point(set, measurement, &rows, &rows.points[i]);
+    tsm_points_release(&rows);
+}
+
+/* Returns true if `a` times 10^shift is within 10^tolerance of `b`, and `a` itself is far off. */
+static bool fits_shifted(const struct tsm_csv_magnitude *a, const struct tsm_csv_magnitude *b,
+                         double shift, double tolerance)
+{
+    return fabs(a->largest + shift - b->largest) < fmin(tolerance, fabs(shift) / 2) &&
+           (b->mean - a->mean) / shift > 1.0 / 3;
+}
+
+/* Returns true if the point in the numbers `small` seems to mark thousands, judging by `large`. */
+static bool lacks_thousands(const struct tsm_csv *csv, const struct tsm_csv_magnitude *small,
+                            const struct tsm_csv_magnitude *large)
+{
+    if (csv->table->shape.separator == ',') /* such files rarely have a decimal comma */
+        return !large->fractions && fits_shifted(small, large, 3, 1);
+    return fits_shifted(small, large, 3, 1.5) ||
+           (small->three_decimals && !large->fractions && large->n >= MANY && large->largest >= 2);
+}
+
+/* Returns true if this file, or an earlier one like it, may have points that mark thousands. */
+static bool doubts_mark(const struct tsm_csv *csv, const struct tsm_csv_kind *k)
+{
+    return !csv->opt->decimal && !csv->point_seen && !csv->table->maker &&
+           tsm_type_is_number(k->type) && (k->either_point || csv->table->shape.separator != ',');
+}
+
+static int check_mark(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
+                      const struct tsm_csv_magnitude *file, const struct tsm_csv_magnitude *stored,
+                      struct tsm_err *err)
+{
+    const bool as_fraction = k->either_point && k->point_by == '.';
+    if (as_fraction && lacks_thousands(csv, file, stored))
+        return tsm_err_set(err, TSM_EUSAGE,
+                           "'%.*s' would get numbers up to %g beside earlier ones up to %g, so the "
+                           "point seems to mark thousands: give --decimal , or --decimal .",
+                           TSM_CSV_SHOWN(k->name), pow(10, file->largest),
+                           pow(10, stored->largest));
+    if (!as_fraction && stored->three_decimals && !stored->ungrouped &&
+        lacks_thousands(csv, stored, file))
+        return tsm_err_set(err, TSM_EUSAGE,
+                           "'%.*s' would get numbers up to %g beside earlier ones up to %g: if the "
+                           "point in those marked thousands, load all files again with --decimal , "
+                           "and otherwise this one with --decimal %c",
+                           TSM_CSV_SHOWN(k->name), pow(10, file->largest), pow(10, stored->largest),
+                           csv->comma_seen ? ',' : '.');
+    return TSM_OK;
+}
+
+static int refuse_unit(const struct tsm_csv *csv, const struct tsm_csv_kind *k, struct tsm_str unit,
+                       double largest, struct tsm_err *err)
+{
+    struct tsm_buf options = {0};
+    tsm_csv_add_item(&options, "units", csv->opt->units, k->name, unit);
+    tsm_buf_puts(&options, " or");
+    tsm_csv_add_item(&options, "units", csv->opt->units, k->name, k->unit);
+    int rc = tsm_err_set(
+        err, TSM_EUSAGE,
+        "'%.*s' is in %.*s, but its earlier numbers, up to %g, seem to be in %.*s: "
+        "to name their unit, give%s",
+        TSM_CSV_SHOWN(k->name), TSM_CSV_SHOWN(k->unit), largest, TSM_CSV_SHOWN(unit),
+        tsm_buf_cstr(&options));
+    tsm_buf_release(&options);
+    return rc;
+}
+
+/* The unit without a prefix is the likeliest alternative, so it may fit less closely. */
+static int check_unit(struct tsm_csv *csv, const struct tsm_csv_kind *k,
+                      const struct tsm_csv_magnitude *file, const struct tsm_csv_magnitude *stored,
+                      struct tsm_err *err)
+{
+    static const char *const prefixes[] = {"",  "k", "M",  "G",  "T",  "m",
+                                           "µ", "n", "Ki", "Mi", "Gi", "Ti"};
+    const struct tsm_str base = tsm_csv_base_unit(k->unit);
+    const bool binary = k->unit.n == base.n + 2 && k->unit.p[1] == 'i';
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
+        struct tsm_csv_scale scale;
+        struct tsm_str unit = tsm_str_of(
+            tsm_arena_printf(&csv->arena, "%s%.*s", prefixes[i], TSM_CSV_SHOWN(base)));
+        if (!tsm_csv_unit_scale(k->unit, unit, &scale) || (binary ? scale.tens : scale.twos))
+            continue;
+        const double shift = scale.tens + scale.twos * log10(2);
+        if (fabs(shift) >= 2 && fits_shifted(file, stored, shift, i ? 1 : 1.5))
+            return refuse_unit(csv, k, unit, pow(10, stored->largest), err);
+    }
+    return TSM_OK;
+}
+
+struct comparison {
+    struct tsm_csv_known file, stored; /* these serve as maps from fields to magnitudes */
+    struct tsm_csv_period times;
+    size_t fetched; /* the number of measurements in `stored` */
+};
+
+static int check_field(struct tsm_csv *csv, struct comparison *c, const struct tsm_csv_kind *k,
+                       struct tsm_err *err)
+{
+    struct tsm_csv_magnitude file =
+        tsm_csv_known_name(&c->file, k->measurement, k->name)->magnitude;
+    struct tsm_csv_name *run = tsm_csv_known_name(csv->context.known, k->measurement, k->name);
+    struct tsm_csv_magnitude before = run->magnitude;
+    if (!file.n)
+        return TSM_OK;
+    file.has_unit = k->unit.n > 0;
+    run->magnitude = file;
+    const bool mark = doubts_mark(csv, k) && (k->either_point || file.largest >= 1.5);
+    const bool unit = k->unit_found && !before.has_unit; /* a run converts to its first unit */
+    if (!before.n && (mark || unit)) {
+        struct tsm_csv_period *fetched = tsm_csv_known_period(&c->stored, k->measurement);
+        if (!fetched->any && c->fetched++ < MEASUREMENTS) {
+            *fetched = c->times;
+            add_stored(csv, &c->stored, k->measurement, c->times);
+        }
+        before = tsm_csv_known_name(&c->stored, k->measurement, k->name)->magnitude;
+    }
+    int rc = before.n && mark ? check_mark(csv, k, &file, &before, err) : TSM_OK;
+    return rc == TSM_OK && before.n && unit ? check_unit(csv, k, &file, &before, err) : rc;
+}
+
+int tsm_csv_check_scale(struct tsm_csv *csv, const struct tsm_points *points,
+                        struct tsm_csv_period times, struct tsm_err *err)
+{
+    struct comparison c = {.times = times};
+    bool needed = csv->context.samples != NULL; /* a later file of the run may have a doubt */
+    int rc = TSM_OK;
+    for (size_t i = 0; i < csv->nkinds; i++)
+        needed |= csv->kinds[i]->unit_found || doubts_mark(csv, csv->kinds[i]);
+    for (size_t i = 0; needed && i < points->n; i += points->nfields / CELLS + 1) {
+        const struct tsm_point *p = &points->points[i];
+        add_point(&c.file, tsm_csv_measurement_of(p, &c.file.keys), points, p);
+    }
+    for (size_t i = 0; needed && rc == TSM_OK && i < csv->nkinds; i++)
+        rc = check_field(csv, &c, csv->kinds[i], err);
+    tsm_csv_known_release(&c.file);
+    tsm_csv_known_release(&c.stored);
+    return rc;
+}

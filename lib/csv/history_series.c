@@ -1,0 +1,181 @@
+/* csv/history_series.c: tells the file of another source from a corrected file. Both overwrite
+ * stored rows, but only the first has another constant label and mostly other numbers. */
+#include "csv/history.h"
+#include "csv/series.h"
+#include "base/banned.h"
+
+enum {
+    CELLS = 30000, /* about this many stored values are fetched at once */
+    RUN = 10,      /* a stored label is constant if it lasts for this many rows on average */
+};
+
+/* These counts describe one column in the rows that would be overwritten. */
+struct column {
+    size_t same, different;
+    size_t changes;               /* how often the stored value differs from the one before */
+    const struct tsm_field *last; /* the stored value of the last such row */
+};
+
+struct comparison {
+    const struct tsm_csv *csv;
+    struct tsm_str measurement;
+    struct tsm_points stored;
+    struct tsm_map places; /* maps a time and series key to its row in `stored` */
+    struct tsm_buf key;
+    const struct tsm_field **cells; /* one stored row, by the table's columns */
+    struct column *columns;
+    size_t rows; /* the number of stored rows that would be overwritten */
+};
+
+static bool is_label(const struct tsm_csv_column *c)
+{
+    return c->label && c->constant.n;
+}
+
+static bool is_equal(const struct tsm_field *a, const struct tsm_field *b)
+{
+    if (a->type == TSM_STRING || b->type == TSM_STRING)
+        return a->type == b->type && tsm_str_eq(a->value.s, b->value.s);
+    return a->type == b->type && a->type != TSM_BOOLEAN
+               ? a->value.u == b->value.u
+               : tsm_csv_number_of(a) == tsm_csv_number_of(b);
+}
+
+/* Fills c->cells. Returns false if the row has a tag that the table lacks. */
+static bool spread_row(struct comparison *c, const struct tsm_point *row)
+{
+    const struct tsm_csv_table *t = c->csv->table;
+    memset((void *)c->cells, 0, t->ncolumns * sizeof(void *));
+    for (size_t i = 0; i < row->nfields; i++) {
+        const struct tsm_field *f = &c->stored.fields[row->first_field + i];
+        const struct tsm_csv_column *column = tsm_csv_column(t, f->name);
+        if (column)
+            c->cells[column - t->columns] = f;
+        else if (tsm_csv_known_get(c->csv->context.known, c->measurement, f->name) &
+                 TSM_CSV_KNOWN_TAG)
+            return false;
+    }
+    return true;
+}
+
+static void index_row(struct comparison *c, uint32_t row)
+{
+    const struct tsm_csv_table *t = c->csv->table;
+    if (!spread_row(c, &c->stored.points[row]))
+        return;
+    tsm_buf_reset(&c->key);
+    tsm_csv_add_measurement(&c->key, c->measurement);
+    for (size_t i = 0; i < t->ntags; i++) {
+        const struct tsm_field *tag = c->cells[t->tags[i].column];
+        if (!tag || tag->type != TSM_STRING)
+            continue;
+        tsm_buf_str(&c->key, t->tags[i].prefix);
+        tsm_escape_tag(&c->key, tag->value.s);
+    }
+    tsm_buf_add(&c->key, &c->stored.points[row].time, sizeof(int64_t));
+    struct tsm_str key = tsm_arena_str(&c->stored.arena, tsm_buf_view(&c->key));
+    if (tsm_map_get(&c->places, key, tsm_hash(key)) == TSM_MAP_NONE)
+        tsm_map_put(&c->places, key, tsm_hash(key), row);
+}
+
+static void compare_point(struct comparison *c, const struct tsm_points *points,
+                          const struct tsm_point *p)
+{
+    const struct tsm_csv_table *t = c->csv->table;
+    tsm_buf_reset(&c->key);
+    tsm_buf_str(&c->key, p->raw_key);
+    tsm_buf_add(&c->key, &p->time, sizeof p->time);
+    uint32_t row = tsm_map_get(&c->places, tsm_buf_view(&c->key), tsm_hash(tsm_buf_view(&c->key)));
+    if (row == TSM_MAP_NONE || !spread_row(c, &c->stored.points[row]))
+        return;
+    c->rows++;
+    for (size_t i = 0; i < p->nfields; i++) {
+        const struct tsm_field *f = &points->fields[p->first_field + i];
+        const struct tsm_csv_column *column = tsm_csv_column(t, f->name);
+        if (!column || !(is_label(column) || tsm_type_is_number(f->type)))
+            continue;
+        const struct tsm_field *old = c->cells[column - t->columns];
+        struct column *n = &c->columns[column - t->columns];
+        if (!old || !is_equal(old, f))
+            n->different++;
+        else if (is_label(column) || tsm_csv_number_of(f) != 0) /* any two sources share zeros */
+            n->same++;
+        n->changes += old && n->last && !is_equal(old, n->last);
+        n->last = old ? old : n->last;
+    }
+}
+
+/* Returns the column that shows another source, or NULL. A column that has the same constant on
+ * both sides, such as a scale factor, says nothing about that. */
+static const struct tsm_csv_column *find_other_label(const struct comparison *c)
+{
+    const struct tsm_csv_table *t = c->csv->table;
+    const struct tsm_csv_column *label = NULL;
+    size_t same = 0, different = 0;
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        const struct column *n = &c->columns[i];
+        if (!is_label(&t->columns[i])) {
+            same += n->changes || n->different || c->rows < RUN ? n->same : 0;
+            different += n->different;
+        } else if (!label && n->last && !n->same && n->changes <= c->rows / RUN) {
+            label = &t->columns[i];
+        }
+    }
+    return different > same ? label : NULL;
+}
+
+static int refuse(const struct comparison *c, const struct tsm_csv_column *label,
+                  struct tsm_err *err)
+{
+    struct tsm_buf command = {0};
+    tsm_csv_add_retagging(c->csv, c->measurement, label->name, &command);
+    int rc = tsm_err_set(err, TSM_EUSAGE,
+                         "the rows of '%.*s' would replace stored ones with another '%.*s' and "
+                         "other numbers; --duplicates last allows that; to keep both, load the "
+                         "file again after you run: %s",
+                         TSM_CSV_SHOWN(label->constant), TSM_CSV_SHOWN(label->name),
+                         tsm_buf_cstr(&command));
+    tsm_buf_release(&command);
+    return rc;
+}
+
+static bool needs_check(const struct tsm_csv *csv, struct tsm_csv_period times)
+{
+    const struct tsm_csv_table *t = csv->table;
+    bool any = false;
+    if (!t->guessed || tsm_csv_lacks_time(t) || (csv->context.live && csv->points) ||
+        (csv->checked.any && times.first >= csv->checked.first && times.last <= csv->checked.last))
+        return false;
+    for (size_t i = 0; i < t->ncolumns; i++)
+        any |= is_label(&t->columns[i]);
+    return any;
+}
+
+int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points,
+                            struct tsm_csv_period times, struct tsm_err *err)
+{
+    if (!needs_check(csv, times))
+        return TSM_OK;
+    const size_t n = csv->table->ncolumns;
+    struct comparison c = {.csv = csv};
+    c.measurement = tsm_csv_measurement_of(points->points, &c.stored.arena);
+    c.cells = tsm_arena_alloc(&c.stored.arena, n * sizeof(void *));
+    c.columns = tsm_arena_calloc(&c.stored.arena, n * sizeof *c.columns);
+    const struct tsm_csv_request request = {
+        .measurement = c.measurement, .start = &times.first, .limit = CELLS / n + RUN};
+    tsm_csv_known_rows(csv->context.known, &request, &c.stored);
+    for (uint32_t i = 0; i < c.stored.n && c.stored.points[i].time <= times.last; i++)
+        index_row(&c, i);
+    for (size_t i = 0; i < points->n && c.places.used; i++)
+        compare_point(&c, points, &points->points[i]);
+    /* The first overlap decides for the whole file. Until then, the known gap needs no request. */
+    csv->checked = (struct tsm_csv_period){true, c.rows ? INT64_MIN : times.first, INT64_MAX};
+    if (!c.rows && c.stored.n && c.stored.points[0].time > INT64_MIN)
+        csv->checked.last = c.stored.points[0].time - 1;
+    const struct tsm_csv_column *label = find_other_label(&c);
+    int rc = label ? refuse(&c, label, err) : TSM_OK;
+    tsm_map_release(&c.places);
+    tsm_buf_release(&c.key);
+    tsm_points_release(&c.stored);
+    return rc;
+}

@@ -1,0 +1,181 @@
+#!/usr/bin/env bats
+# tests/tools/csv_pieces.bats: a table that is loaded in several files is read alike in all of them.
+bats_require_minimum_version 1.5.0
+load ../lib/testbed
+
+setup() {
+    enter_test 2
+    place=(-d data -b db)
+}
+
+# piece STATUS TEXT [OPTION…]: loads the text as m.csv. D1 to D9 stand for days.
+piece() {
+    printf '%b\n' "$2" | sed 's/D\([1-9]\)/2024-03-0\1/' >m.csv
+    run tsm-ingest "${place[@]}" "${@:3}" m.csv
+    echo "$output"
+    [ "$status" -eq "$1" ]
+}
+
+# follow: runs the command of the last message or takes its first option, and loads m.csv again.
+follow() {
+    local options=()
+    if [[ $output =~ run:\ (tsm-edit[[:print:]]*) ]]; then
+        eval "${BASH_REMATCH[1]}"
+    else
+        [[ $output =~ give\ (--[a-z-]+)\ ([^ ]+)\ or ]]
+        options=("${BASH_REMATCH[@]:1}")
+    fi
+    tsm-ingest "${place[@]}" "${options[@]}" m.csv
+}
+
+# values LIST [CONDITION]: the field v has these values, in order of time.
+values() {
+    local got
+    got=$(tsm-query "${place[@]}" -f csv --no-header "SELECT v FROM m ${2:+WHERE $2}")
+    echo "$got"
+    [ "$(awk -F, '{print $NF}' <<<"$got" | xargs)" = "$1" ]
+}
+
+thousands() {
+    piece 0 'time;v\nD1;950\nD2;987'
+    piece 2 'time;v\nD3;1.039' -n
+    piece 2 'time;v\nD3;1.039'
+    values '950 987'
+    follow
+    values '950 987 1039'
+}
+
+stations() {
+    piece 0 'time,the site,v\nD1,north,1\nD2,north,2'
+    [[ $output == *"all files need --tags 'the site'"* ]]
+    piece 2 'time,the site,v\nD2,south,7\nD3,south,8' -n
+    piece 2 'time,the site,v\nD2,south,7\nD3,south,8'
+    values '1 2'
+    follow
+    values '1 2' "\"the site\" = 'north'"
+    values '7 8' "\"the site\" = 'south'"
+}
+
+@test "a point that marks thousands is noticed, and an option wins" {
+    thousands
+    piece 0 'time;v\nD4;1.039' --decimal .
+    piece 0 'time;v\nD4;1.039'
+    values '950 987 1039 1.039'
+}
+
+@test "thousands that an earlier file has left as fractions are noticed" {
+    piece 0 'time;v\nD1;1.039'
+    mv m.csv first.csv
+    piece 2 'time;v\nD2;950'
+    [[ $output == *'load all files again with --decimal , '* ]]
+    tsm-ingest "${place[@]}" --measurement m --decimal , first.csv m.csv
+    values '1039 950'
+}
+
+@test "another unit prefix is noticed in both directions, and the same one passes" {
+    piece 0 'time,v\nD1,950 W'
+    piece 0 'time,v\nD2,300 W'
+    piece 2 'time,v\nD3,1.2 kW'
+    follow
+    values '950 300 1200'
+    rm -r data
+    piece 0 'time,v\nD1,1.2 kW'
+    piece 2 'time,v\nD2,950 W'
+    follow
+    values '1.2 0.95'
+}
+
+@test "dates that continue the stored ones need no option, and others still do" {
+    piece 0 'time,v\n03/31/2024,1'
+    [[ $output == *'later files may need --date-order mdy'* ]]
+    piece 0 'time,v\n04/01/2024,2'
+    [ -z "$output" ]
+    piece 2 'time,v\n06/07/2024,9'
+    piece 2 'time,v\n04.02.2024,3'
+    follow
+    values '1 2 3' "time >= '2024-03-31' AND time <= '2024-04-02'"
+    piece 0 'time,v\n01/01/2025,4'
+    piece 2 'time,v\n01/02/2025,5' # the next day, or the next month
+}
+
+@test "consecutive days are not stored a year apart" {
+    piece 0 'time,v\n24.03.05 10:00,1\n24.03.05 11:00,2'
+    mv m.csv first.csv
+    piece 2 'time,v\n24.03.06 10:00,3\n24.03.06 11:00,4'
+    [[ $output == *'a new measurement: give --date-order ymd or'* ]]
+    place=(-d data -b new)
+    tsm-ingest "${place[@]}" --measurement m --date-order ymd first.csv m.csv
+    values '1 2 3 4' "time >= '2024-03-05' AND time < '2024-03-07'"
+}
+
+@test "earlier files of the same run count as stored" {
+    printf 'time;v\n03/31/2024;950\n' >first.csv
+    piece 2 'time;v\n04/01/2024;1.039' -n --measurement m first.csv
+    [[ $output == *'seems to mark thousands'* ]]
+    piece 0 'time;v\n04/01/2024;1.039' --decimal , --measurement m first.csv
+    values '950 1039'
+}
+
+@test "another station does not replace the first" {
+    stations
+}
+
+@test "a corrected file replaces rows, and so does another station if an option allows it" {
+    piece 0 'time,s,v\nD1,draft,1\nD2,draft,2\nD3,draft,3'
+    piece 0 'time,s,v\nD1,draft,4\nD2,draft,5\nD3,draft,6'
+    piece 0 'time,s,v\nD1,final,4\nD2,final,5\nD3,final,7'
+    piece 0 'time,s,v\nD1,a,8' --duplicates last
+    piece 0 'time,s,v\nD2,a,9' --fields s,v
+    values '8 9 7'
+}
+
+@test "only rows of the same series count as replaced" {
+    piece 0 'time,room,s,v\nD1,a,x,1' --tags room
+    piece 0 'time,room,s,v\nD1,b,y,2'
+    piece 0 'time,s,v\nD1,z,3'
+    piece 2 'time,room,s,v\nD1,a,y,4'
+}
+
+@test "an overlap at the end of a long file is noticed" {
+    piece 0 'time,s,v\n1700100000,north,1'
+    { echo time,s,v && seq -f '%.0f,south,2' 1700000000 1700100000; } >m.csv
+    run -2 tsm-ingest "${place[@]}" --memory 32M m.csv
+    values 1 "s = 'north'"
+}
+
+@test "a second sensor gets a command that keeps the history together" {
+    for tags in '' --tags=s; do
+        rm -rf data
+        piece 0 'time,s,v\nD1,a,1\nD2,a,2'
+        piece $((${#tags} ? 0 : 2)) 'time,s,v\nD3,a,7\nD3,b,8' ${tags:+"$tags"}
+        follow
+        values '1 2 7' "s = 'a'"
+    done
+}
+
+@test "a daemon and a proxy give the same evidence" {
+    launch 0 tsm-raftd -d node --map "$(url 0)"
+    launch 1 tsm-proxy -d spool --cluster "$(url 0)"
+    ready 0 1
+    for n in 0 1; do
+        place=(-H "$(url $n)" -b "a$n")
+        thousands
+        place=(-H "$(url $n)" -b "b$n")
+        stations
+    done
+}
+
+@test "without the right to read, the file alone decides" {
+    piece 0 'time;s;v\nD1;a;950'
+    tsm-query -d data "CREATE USER boss WITH PASSWORD 'b' WITH ALL PRIVILEGES;
+        CREATE USER w WITH PASSWORD 'w'; GRANT WRITE ON db TO w"
+    launch 0 tsm-raftd -d data --auth
+    login=boss:b ready 0
+    place=(-H "$(login=w:w url 0)" -b db)
+    piece 0 'time;s;v\nD1;b;1.039' -q
+    [ -z "$output" ]
+    place=(-H "$(login=boss:b url 0)" -b db)
+    values 1.039
+    piece 2 'time;s;v\nD1;c;2.5'
+    [[ $output == *'run: tsm-edit --host'* && $output != *boss:b* ]]
+}
