@@ -17,6 +17,41 @@ shell() {
     python3 "$root/tests/tools/terminal.py" tsm-query -d data "$@"
 }
 
+# check_inserts COMMAND…: types into that shell, and checks its messages and the stored points.
+check_inserts() {
+    tsm-query -d data 'CREATE DATABASE "my.db";
+        CREATE RETENTION POLICY other ON plant DURATION INF REPLICATION 1'
+    run -0 "$@" <<'END_OF_KEYS'
+INSERT m v=0 0
+use plant
+INSERT m,at=a\ b v=1,s="it's; so" 1
+precision s
+insert into other m v=2 2
+INSERT INTO "my.db".autogen m v=3 3
+INSERT m v=4 4
+precision h
+INSERT intox v=5
+precision rfc3339
+INSERT m v=6 6
+INSERT m v="text" 7
+INSERT m
+INSERT INTO plnat.autogen m v=8 8
+INSERT INTO none m v=9 9
+exit
+END_OF_KEYS
+    echo "$output"
+    [[ $output == *"type conflict"*"missing fields"*"database not found"*"policy not found"* ]]
+    diff - <(tsm-query -d data -b plant -f line \
+        'SELECT * FROM m; SELECT * FROM other.m; SELECT * FROM "my.db"..m') <<'END'
+m,at=a\ b s="it's; so",v=1 1
+m v=6 6
+m v=4 4000000000
+m v=2 2000000000
+m v=3 3000000000
+END
+    [[ $(tsm-query -d data -b plant 'SELECT v FROM intox WHERE time > now() - 2h') == *:00:00Z,5 ]]
+}
+
 @test "queries are typed: several lines, use, Tab, errors, exit" {
     run shell <<'END_OF_KEYS'
 use plant
@@ -123,41 +158,6 @@ END_OF_KEYS
     [[ $output == *"; did you mean SHOW MEASUREMENTS?"* ]]
     [[ $output == *"invalid duration; "*"time(1mo) for months"* ]]
     [[ $output == *"2020-09-01T00:00:00Z  81.5"* ]]
-}
-
-# check_inserts COMMAND…: types into that shell, and checks its messages and the stored points.
-check_inserts() {
-    tsm-query -d data 'CREATE DATABASE "my.db";
-        CREATE RETENTION POLICY other ON plant DURATION INF REPLICATION 1'
-    run -0 "$@" <<'END_OF_KEYS'
-INSERT m v=0 0
-use plant
-INSERT m,at=a\ b v=1,s="it's; so" 1
-precision s
-insert into other m v=2 2
-INSERT INTO "my.db".autogen m v=3 3
-INSERT m v=4 4
-precision h
-INSERT intox v=5
-precision rfc3339
-INSERT m v=6 6
-INSERT m v="text" 7
-INSERT m
-INSERT INTO plnat.autogen m v=8 8
-INSERT INTO none m v=9 9
-exit
-END_OF_KEYS
-    echo "$output"
-    [[ $output == *"type conflict"*"missing fields"*"database not found"*"policy not found"* ]]
-    diff - <(tsm-query -d data -b plant -f line \
-        'SELECT * FROM m; SELECT * FROM other.m; SELECT * FROM "my.db"..m') <<'END'
-m,at=a\ b s="it's; so",v=1 1
-m v=6 6
-m v=4 4000000000
-m v=2 2000000000
-m v=3 3000000000
-END
-    [[ $(tsm-query -d data -b plant 'SELECT v FROM intox WHERE time > now() - 2h') == *:00:00Z,5 ]]
 }
 
 @test "INSERT writes to a directory" {
