@@ -11,6 +11,14 @@ static void extend(struct tsm_csv_period *period, int64_t time)
     period->any = true;
 }
 
+struct tsm_csv_period tsm_csv_period_of(const struct tsm_points *points)
+{
+    struct tsm_csv_period times = {0};
+    for (size_t i = 0; i < points->n; i++)
+        extend(&times, points->points[i].time);
+    return times;
+}
+
 bool tsm_csv_stored_day(const struct tsm_csv *csv, bool newest, int64_t *day)
 {
     const struct tsm_csv_request request = {
@@ -98,11 +106,9 @@ static void advise(struct tsm_csv *csv, const struct tsm_points *points)
 
 int tsm_csv_check_history(struct tsm_csv *csv, const struct tsm_points *points, struct tsm_err *err)
 {
-    struct tsm_csv_period times = {0};
+    const struct tsm_csv_period times = tsm_csv_period_of(points);
     if (!points->n)
         return TSM_OK;
-    for (size_t i = 0; i < points->n; i++)
-        extend(&times, points->points[i].time);
     int rc = tsm_csv_check_overwrite(csv, points, times, err);
     if (rc == TSM_OK && !csv->points)
         rc = tsm_csv_check_scale(csv, points, times, err);

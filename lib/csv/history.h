@@ -14,6 +14,7 @@
 
 /* ---- history.c ---- */
 
+struct tsm_csv_period tsm_csv_period_of(const struct tsm_points *points);
 /* Gets the day of the measurement's newest or oldest row, since 1970. Returns false if unknown. */
 bool tsm_csv_stored_day(const struct tsm_csv *csv, bool newest, int64_t *day);
 /* Checks points before they are written. Returns TSM_EUSAGE if the stored rows contradict them. */

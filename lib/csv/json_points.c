@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "base/time.h"
+#include "csv/history.h"
 #include "csv/json.h"
 #include "csv/number.h"
 #include "csv/series.h"
@@ -379,7 +380,6 @@ static void add_point(struct tsm_jsonl *j, const struct tsm_point *p)
         tsm_csv_known_add(known, j->series.measurement, j->series.tags[i].key, TSM_CSV_KNOWN_TAG);
     TSM_GROW(out->points, out->n + 1, out->cap);
     out->points[out->n++] = *p;
-    j->csv->points++;
 }
 
 static int read_members(struct tsm_jsonl *j, bool timed)
@@ -473,7 +473,7 @@ int tsm_jsonl_settle(struct tsm_jsonl *j, struct tsm_csv_part *part, uint64_t li
         j->line = line + ++part->lines;
         int rc = read_line(j, text);
         /* Once a pipe is running, one odd message must not end it. */
-        if (rc == TSM_EUSAGE && !csv->points)
+        if (rc == TSM_EUSAGE && !csv->points && !part->points->n)
             return tsm_err_set(err, rc, "%s:%" PRIu64 ": %s", csv->context.name, j->line,
                                j->cause.msg);
         if (rc == TSM_OK)
@@ -482,7 +482,11 @@ int tsm_jsonl_settle(struct tsm_jsonl *j, struct tsm_csv_part *part, uint64_t li
         tsm_line_error(&j->key, text, j->cause.msg);
         part->reject(part->ctx, part->lines, text, tsm_buf_cstr(&j->key));
     }
-    return TSM_OK;
+    int rc = csv->table && part->points->n
+                 ? tsm_csv_check_overwrite(csv, part->points, tsm_csv_period_of(part->points), err)
+                 : TSM_OK;
+    csv->points += part->points->n;
+    return rc == TSM_OK ? rc : tsm_err_wrap(err, rc, "%s", csv->context.name);
 }
 
 struct tsm_jsonl *tsm_jsonl_new(struct tsm_csv *csv)

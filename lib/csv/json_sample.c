@@ -132,10 +132,13 @@ static void adopt_table(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
         tsm_csv_tell(csv, TSM_CSV_HINT, 0,
                      "the time is taken from '%.*s'; --time names another key",
                      TSM_CSV_SHOWN(time));
-    if (t->guessed)
+    if (t->guessed) {
+        tsm_csv_find_constants(csv, t, rows);
         tsm_csv_find_keys(csv, t, rows, &keys);
+    }
     if (keys.verdict == TSM_CSV_SURE)
         tsm_csv_make_tags(csv, t, keys.columns);
+    tsm_csv_order_tags(t);
     csv->table = t;
 }
 

@@ -319,7 +319,7 @@ static int compare_prefixes(const void *a, const void *b)
     return tsm_str_cmp(x, y);
 }
 
-static void order_tags(struct tsm_csv_table *t)
+void tsm_csv_order_tags(struct tsm_csv_table *t)
 {
     t->tags = tsm_arena_alloc(&t->arena, t->ncolumns * sizeof *t->tags);
     struct tsm_buf b = {0};
@@ -389,7 +389,7 @@ int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct ts
         rc = tsm_csv_find_series(csv, t, rows, err);
     }
     if (rc == TSM_OK) {
-        order_tags(t);
+        tsm_csv_order_tags(t);
         remember_tags(&a);
     }
     return rc;

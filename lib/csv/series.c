@@ -79,6 +79,11 @@ static struct survey survey(const struct tsm_csv *csv, struct tsm_csv_table *t, 
     return v;
 }
 
+void tsm_csv_find_constants(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows)
+{
+    survey(csv, t, rows);
+}
+
 static void add_cause(const struct tsm_csv_table *t, const struct tsm_csv_keys *keys, uint64_t line,
                       struct tsm_buf *out)
 {

@@ -58,6 +58,9 @@ int tsm_csv_probe(const struct tsm_csv *csv, const struct tsm_csv_table *t, int6
 
 #define TSM_CSV_NUMBER_TAG "duplicate" /* numbers the rows of --duplicates keep */
 
+/* Sets `constant` and `label` of the columns. */
+void tsm_csv_find_constants(const struct tsm_csv *csv, struct tsm_csv_table *t,
+                            struct tsm_str rows);
 /* Turns the marked columns into tags, and tells the user. */
 void tsm_csv_make_tags(struct tsm_csv *csv, struct tsm_csv_table *t, const bool *columns);
 /* Turns fields into tags where rows would otherwise overwrite each other. All columns must have a

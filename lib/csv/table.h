@@ -273,6 +273,7 @@ int tsm_csv_find_time(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_s
                       struct tsm_err *err);
 int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                          struct tsm_err *err);
+void tsm_csv_order_tags(struct tsm_csv_table *t); /* sets t->tags from the roles */
 void tsm_csv_add_measurement(struct tsm_buf *key, struct tsm_str name);
 
 /* ---- types.c ---- */

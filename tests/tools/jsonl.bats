@@ -131,6 +131,17 @@ has() {
     has m 'm v=2'
 }
 
+@test "the file of another device does not replace stored lines" {
+    objects '"room":"a","v":'{1,2}.5
+    tsm-ingest m.jsonl
+    objects '"room":"b","v":'{3,4}.5
+    run -2 tsm-ingest m.jsonl
+    [[ $output == *'field-to-tag m room'* ]]
+    eval "${output##*after you run: }"
+    tsm-ingest m.jsonl
+    has m 'm,room=a v='{1,2}.5 'm,room=b v='{3,4}.5
+}
+
 @test "invalid lines are rejected as they are, and the others load" {
     objects '"v":1' '"v":1,"v":2' '"a_b":1,"a":{"b":2}' '"v":1,"fields":{"v":2}' '"":1' \
         '"s":"\ud83dx"' '"s":"\ud83d\u0041"' '"s":"\ude00"' $'"s":"\xc0\x80"' '"v":1} "x' \
