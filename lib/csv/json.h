@@ -2,7 +2,7 @@
  * csv/json.h: reads JSON lines, for a struct tsm_csv whose layout says so.
  *
  * A sample of the objects is rewritten as a table, in which the CSV reader finds the time and the
- * tags. Keys may change from line to line, so all else is decided for each value. As a field's first
+ * tags. Keys may change from line to line, so all else is decided per value. As a field's first
  * value decides its type, the thread that settles also does the parsing.
  */
 #ifndef TSM_CSV_JSON_H
@@ -16,7 +16,7 @@
 /* Returns the member that names the measurement in an object of Telegraf, of InfluxDB's client
  * libraries or of tsm-query. Returns NULL for other objects. */
 const struct tsm_jsonl_member *tsm_jsonl_own_name(const struct tsm_jsonl_object *o);
-/* Returns the object's measurement, or an empty string. *from is the member that has it, or NULL. */
+/* Returns the object's measurement, or an empty string. *from is its member, or NULL. */
 struct tsm_str tsm_jsonl_measurement(const struct tsm_csv *csv, const struct tsm_jsonl_object *o,
                                      const struct tsm_jsonl_member **from);
 /* Looks for the time in some lines, and sets csv->table if they have one. Returns TSM_EUSAGE if the
