@@ -143,7 +143,7 @@ static bool needs_check(const struct tsm_csv *csv, struct tsm_csv_period times)
 {
     const struct tsm_csv_table *t = csv->table;
     bool any = false;
-    if (!t->guessed || tsm_csv_lacks_time(t) || (csv->context.live && csv->points) ||
+    if (tsm_csv_lacks_time(t) || (csv->context.live && csv->points) ||
         (csv->checked.any && times.first >= csv->checked.first && times.last <= csv->checked.last))
         return false;
     for (size_t i = 0; i < t->ncolumns; i++)

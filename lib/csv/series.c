@@ -263,6 +263,11 @@ int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
     if (csv->opt->duplicates == TSM_CSV_KEEP_ALL)
         name_number_tag(t);
     t->guessed = !csv->opt->duplicates && (tsm_csv_lacks_time(t) ? !csv->opt->time.n : !given);
+    if (t->number_tag && !given) { /* numbers keep rows apart only within one file */
+        survey(csv, t, rows);
+        if (csv->context.samples && !csv->table && has_constants(t, true))
+            return compare_with_earlier_files(csv, t, rows, err);
+    }
     if (!t->guessed && (given || csv->opt->duplicates || csv->context.live))
         return TSM_OK;
     const struct survey v = survey(csv, t, rows);

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/csv_pieces.bats: a table that is loaded in several files is read alike in all of them.
+# shellcheck disable=SC2030,SC2031 # each test has its own place
 bats_require_minimum_version 1.5.0
 load ../lib/testbed
 
@@ -127,6 +128,16 @@ stations() {
     piece 0 'time,s,v\nD1,a,8' --duplicates last
     piece 0 'time,s,v\nD2,a,9' --fields s,v
     values '8 9 7'
+}
+
+@test "--duplicates keep does not let another station replace the first" {
+    piece 0 'time,s,v\nD1,a,1\nD1,a,2' --duplicates keep
+    mv m.csv first.csv
+    piece 2 'time,s,v\nD1,b,3' --duplicates keep --measurement other first.csv
+    piece 2 'time,s,v\nD1,b,3' --duplicates keep
+    follow
+    values 2 "s = 'a' AND duplicate = '2'"
+    values 1 "s = 'a' AND duplicate = ''"
 }
 
 @test "only rows of the same series count as replaced" {
