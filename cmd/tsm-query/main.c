@@ -368,7 +368,7 @@ static int run_query(struct run *r, char **files, const struct tsm_buf *text, st
              : text           ? run_text(r, &a, tsm_buf_view(text), err)
                               : run_shell(r, &a, &stop, err);
     tsm_client_free(a.client);
-    tsm_scratch_close(&r->files.scratch);
+    tsm_temp_engine_close(&r->files.scratch);
     return rc;
 }
 

@@ -49,11 +49,11 @@ static int check_spill(int rc, struct tsm_err *err)
 
 static int use_policy(void *scratch, struct tsm_str db, struct tsm_str rp, struct tsm_err *err)
 {
-    return tsm_engine_use(((struct tsm_scratch *)scratch)->engine, db, rp, err);
+    return tsm_engine_use(((struct tsm_temp_engine *)scratch)->engine, db, rp, err);
 }
 
 /* The default database is created late, so that an export has only its own databases. */
-static int ensure_policy(struct tsm_scratch *s, struct tsm_err *err)
+static int ensure_policy(struct tsm_temp_engine *s, struct tsm_err *err)
 {
     return tsm_engine_rp(s->engine).n ? TSM_OK : use_policy(s, s->database, s->rp, err);
 }
@@ -61,7 +61,7 @@ static int ensure_policy(struct tsm_scratch *s, struct tsm_err *err)
 static int write_points(void *scratch, const struct tsm_points *batch, tsm_reject_fn *reject,
                         void *reject_ctx, struct tsm_err *err)
 {
-    struct tsm_scratch *s = scratch;
+    struct tsm_temp_engine *s = scratch;
     int rc = check_spill(tsm_engine_trouble(s->engine, err), err);
     if (rc == TSM_OK && batch->n)
         rc = ensure_policy(s, err);
@@ -72,7 +72,7 @@ static int write_points(void *scratch, const struct tsm_points *batch, tsm_rejec
     return rc == TSM_OK ? tsm_engine_write(s->engine, batch, reject, reject_ctx, err) : rc;
 }
 
-struct tsm_load_target tsm_load_into_scratch(struct tsm_scratch *s)
+struct tsm_load_target tsm_load_into_scratch(struct tsm_temp_engine *s)
 {
     return (struct tsm_load_target){.ctx = s, .write = write_points, .use = use_policy};
 }
@@ -85,7 +85,8 @@ static int skip_sync(void *ctx, int fd)
     return 0;
 }
 
-static int open_engine(struct tsm_scratch *s, struct tsm_query_options *query, struct tsm_err *err)
+static int open_engine(struct tsm_temp_engine *s, struct tsm_query_options *query,
+                       struct tsm_err *err)
 {
     const struct tsm_engine_options options = {
         .dir = s->temp.dir,
@@ -105,15 +106,17 @@ static int open_engine(struct tsm_scratch *s, struct tsm_query_options *query, s
     return rc;
 }
 
-int tsm_scratch_open(struct tsm_scratch *s, struct tsm_query_options *query, struct tsm_err *err)
+int tsm_temp_engine_open(struct tsm_temp_engine *s, struct tsm_query_options *query,
+                         struct tsm_err *err)
 {
-    *s = (struct tsm_scratch){.fs = tsm_fs_posix, .database = query->database, .rp = query->rp};
+    *s = (struct tsm_temp_engine){.fs = tsm_fs_posix, .database = query->database, .rp = query->rp};
     s->fs.fsync = s->fs.fdatasync = s->fs.syncfs = skip_sync;
     int rc = tsm_temp_dir_create(&s->fs, "tsm-query", &s->temp, err);
     return rc == TSM_OK ? open_engine(s, query, err) : rc;
 }
 
-int tsm_scratch_finish(struct tsm_scratch *s, struct tsm_query_options *query, struct tsm_err *err)
+int tsm_temp_engine_finish(struct tsm_temp_engine *s, struct tsm_query_options *query,
+                           struct tsm_err *err)
 {
     if (!tsm_engine_fills_up(s->engine)) {
         query->memory /= 2;
@@ -127,7 +130,7 @@ int tsm_scratch_finish(struct tsm_scratch *s, struct tsm_query_options *query, s
     return open_engine(s, query, err);
 }
 
-void tsm_scratch_close(struct tsm_scratch *s)
+void tsm_temp_engine_close(struct tsm_temp_engine *s)
 {
     tsm_engine_close(s->engine);
     tsm_temp_dir_remove(&s->temp);

@@ -14,7 +14,7 @@
 
 #define TSM_SCRATCH_READ_ONLY "input files cannot be changed: load them with tsm-ingest first"
 
-struct tsm_scratch {
+struct tsm_temp_engine {
     struct tsm_fs fs;
     struct tsm_temp_dir temp;
     struct tsm_engine *engine;
@@ -24,12 +24,14 @@ struct tsm_scratch {
 
 /* Opens the engine with the memory (at least 32M), jobs, database and policy of `query`, and makes
  * it the backend of `query`. Call this before starting any thread. */
-int tsm_scratch_open(struct tsm_scratch *s, struct tsm_query_options *query, struct tsm_err *err);
+int tsm_temp_engine_open(struct tsm_temp_engine *s, struct tsm_query_options *query,
+                         struct tsm_err *err);
 /* Returns a target for a load that has neither a checkpoint nor a progress report. */
-struct tsm_load_target tsm_load_into_scratch(struct tsm_scratch *s);
+struct tsm_load_target tsm_load_into_scratch(struct tsm_temp_engine *s);
 /* Ends the load, and lowers the memory limit of `query` if the points stay in memory. */
-int tsm_scratch_finish(struct tsm_scratch *s, struct tsm_query_options *query, struct tsm_err *err);
+int tsm_temp_engine_finish(struct tsm_temp_engine *s, struct tsm_query_options *query,
+                           struct tsm_err *err);
 /* Call this also after an error. A zeroed struct is allowed. */
-void tsm_scratch_close(struct tsm_scratch *s);
+void tsm_temp_engine_close(struct tsm_temp_engine *s);
 
 #endif

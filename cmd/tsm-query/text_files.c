@@ -201,10 +201,10 @@ int tsm_text_files_load(struct tsm_text_files *t, struct tsm_str text,
     query->nfiles = 0;
     query->database = load.database;
     query->rp = load.rp;
-    rc = tsm_scratch_open(&t->scratch, query, err);
+    rc = tsm_temp_engine_open(&t->scratch, query, err);
     if (rc == TSM_OK)
         rc = read_files(t, &load, err);
     if (rc == TSM_OK)
-        rc = tsm_scratch_finish(&t->scratch, query, err);
+        rc = tsm_temp_engine_finish(&t->scratch, query, err);
     return rc == TSM_OK ? choose_database(t, query, err) : rc;
 }

@@ -11,7 +11,7 @@ struct tsm_text_files {
     struct tsm_csv_arguments *arguments;
     bool names_database; /* --database is meant for this run, unlike TSM_DB */
     /* The caller zeroes the rest, and closes `scratch` in the end. */
-    struct tsm_scratch scratch;
+    struct tsm_temp_engine scratch;
     struct tsm_rejects rejects;
     bool rejected_line_protocol;
     bool lost_rows; /* a wrong guess about a table has lost rows */

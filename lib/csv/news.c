@@ -114,7 +114,7 @@ void tsm_csv_add_renaming(const struct tsm_csv *csv, const struct tsm_csv_table 
             tsm_buf_puts(&list, c == ',' ? "\\" : "");
             tsm_buf_byte(&list, c < ' ' || c == '\\' ? '_' : c);
         }
-        if (tsm_csv_column(t, name) != &t->columns[i])
+        if (tsm_map_get(&t->names, name, tsm_hash(name)) != i)
             tsm_buf_printf(&list, "_%zu", i + 1);
     }
     tsm_buf_printf(out, " --skip %llu", (unsigned long long)csv->layout.lines);
