@@ -8,7 +8,7 @@
 
 bool map_talks;
 
-typedef int cluster_command(struct tsm_cluster *c, int *status, struct tsm_err *err);
+typedef int cluster_command(struct tsm_cluster *c, struct tsm_err *err);
 
 static bool run(cluster_command *command, const char *measurement, unsigned group, const char *by,
                 unsigned parts)
@@ -16,7 +16,6 @@ static bool run(cluster_command *command, const char *measurement, unsigned grou
     static const struct tsm_program program = {.name = "tsm-cluster"};
     char number[8], host[32];
     char *operands[] = {(char *)measurement, number};
-    int status = TSM_EXIT_OK;
     struct tsm_err err = {0};
     snprintf(number, sizeof number, "%u", group);
     snprintf(host, sizeof host, "http://m%d:8086", 1 + (int)sim_below(3));
@@ -28,7 +27,7 @@ static bool run(cluster_command *command, const char *measurement, unsigned grou
                             .operands = operands,
                             .noperands = by ? 1 : 2};
     int64_t began = sim_now();
-    bool done = command(&c, &status, &err) == TSM_OK && status == TSM_EXIT_OK;
+    bool done = command(&c, &err) == TSM_OK && c.status == TSM_EXIT_OK;
     if (map_talks)
         printf("%8.3f to %.3f %s to group %u, %u parts: %s\n", (double)began / 1e9,
                (double)sim_now() / 1e9, measurement, group, parts, done ? "done" : err.msg);
