@@ -25,7 +25,9 @@ static bool is_text(const char *path)
     const char *suffix = strrchr(path, '.');
     struct stat st;
     uint32_t magic;
-    if (suffix && tsm_is_word(".tsm .tail", suffix))
+    const char *inner = suffix ? memrchr(path, '.', (size_t)(suffix - path)) : NULL;
+    if ((suffix && tsm_is_word(".tsm .tail", suffix)) ||
+        (inner && tsm_is_word(".tsm.tmp .tsm.bad .tail.tmp .tail.bad", inner)))
         return false;
     if (strcmp(path, "-") == 0 || stat(path, &st) != 0)
         return true;
@@ -120,10 +122,25 @@ void tsm_text_files_list(const struct tsm_text_files *t, struct tsm_asker *a, co
 
 /* ---- loading --------------------------------------------------------------------------------- */
 
+/* A query sees all points of an export, so its policies get no duration and no write limits. */
 static int on_statement(void *ctx, struct tsm_str text, struct tsm_err *err)
 {
     const struct tsm_text_files *t = ctx;
-    return tsm_import_statement(t->scratch.engine, NULL, false, text, err);
+    struct tsm_ast ast;
+    struct tsm_buf unlimited = {0};
+    int rc = tsm_parse_query(text, &ast, err);
+    for (size_t i = 0; rc == TSM_OK && i < ast.nstatements; i++) {
+        struct tsm_statement st = ast.statements[i];
+        if (st.kind == TSM_STATEMENT_CREATE_DATABASE ||
+            st.kind == TSM_STATEMENT_CREATE_RETENTION_POLICY)
+            st.u.ddl.duration = st.u.ddl.future_limit = st.u.ddl.past_limit = 0;
+        tsm_buf_reset(&unlimited);
+        tsm_statement_print_again(&unlimited, &st);
+        rc = tsm_import_statement(t->scratch.engine, NULL, false, tsm_buf_view(&unlimited), err);
+    }
+    tsm_buf_release(&unlimited);
+    tsm_ast_release(&ast);
+    return rc;
 }
 
 static int check_query(struct tsm_str text, enum tsm_dialect dialect, struct tsm_err *err)

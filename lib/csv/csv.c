@@ -199,6 +199,8 @@ struct tsm_str tsm_csv_header(const struct tsm_csv *csv)
 
 bool tsm_csv_may_resume(const struct tsm_csv *csv)
 {
+    if (csv->json && !csv->points) /* Other options may yet store these lines. */
+        return false;
     return csv->tables <= 1 && !csv->awaits_header && !csv->in_hour && !csv->repeats.counting;
 }
 

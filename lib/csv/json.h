@@ -15,9 +15,10 @@
 
 /* Returns the member that names the measurement in an object of Telegraf, of InfluxDB's client
  * libraries or of tsm-query. Returns NULL for other objects. */
-const struct tsm_jsonl_member *tsm_jsonl_own_name(const struct tsm_jsonl_object *o);
+const struct tsm_jsonl_member *tsm_jsonl_own_name(struct tsm_csv *csv,
+                                                  const struct tsm_jsonl_object *o);
 /* Returns the object's measurement, or an empty string. *from is its member, or NULL. */
-struct tsm_str tsm_jsonl_measurement(const struct tsm_csv *csv, const struct tsm_jsonl_object *o,
+struct tsm_str tsm_jsonl_measurement(struct tsm_csv *csv, const struct tsm_jsonl_object *o,
                                      const struct tsm_jsonl_member **from);
 /* Looks for the time in some lines, and sets csv->table if they have one. Returns TSM_EUSAGE if the
  * times are ambiguous. */

@@ -8,6 +8,7 @@
 #include "csv/json.h"
 #include "csv/number.h"
 #include "csv/series.h"
+#include "csv/time_sample.h"
 #include "format/line_fit.h"
 #include "base/banned.h"
 
@@ -21,6 +22,15 @@ struct rule {
     bool used;
 };
 
+/* An entry of the undo log: a row that was noted in `seen`, or else the former bits of a name. */
+struct undo {
+    struct tsm_csv_repeats *seen;
+    uint64_t series;
+    int64_t time;
+    struct tsm_str measurement, name;
+    unsigned bits;
+};
+
 struct tsm_jsonl {
     struct tsm_csv *csv;
     struct rule *rules;
@@ -31,6 +41,8 @@ struct tsm_jsonl {
     int64_t arrival; /* the last time of arrival that a point got, or 0 */
     bool told_of_name, told_of_time, told_of_quotes;
     struct tsm_csv_scan scan; /* reads the times, once there is a table */
+    struct undo *undo;        /* what the current line has recorded */
+    size_t nundo, capundo;
 
     /* These describe the current object. */
     struct tsm_csv_part *part;
@@ -113,7 +125,7 @@ static int take_arrival(struct tsm_jsonl *j, int64_t *time)
     struct tsm_csv *csv = j->csv;
     const struct tsm_str key = csv->table ? csv->table->columns[csv->table->time].name
                                           : csv->opt->time;
-    if (!j->arrival && !wants_arrival(j)) {
+    if (!wants_arrival(j)) {
         if (key.n)
             return REJECT(j, "no time in '%.*s': name another key by --time, or give --time now",
                           TSM_CSV_SHOWN(key));
@@ -123,9 +135,10 @@ static int take_arrival(struct tsm_jsonl *j, int64_t *time)
                               TSM_CSV_SHOWN(j->object->members[i].name));
         if (!csv->context.live)
             return REJECT(j, "no key resembles a time: name one by --time, or give --time now");
-        tsm_csv_tell(csv, TSM_CSV_LOSS, j->line,
-                     "no key resembles a time, so such lines get that of their arrival; name a key "
-                     "by --time, or give --time now");
+        if (!j->arrival)
+            tsm_csv_tell(csv, TSM_CSV_LOSS, j->line,
+                         "no key resembles a time, so such lines get that of their arrival; name "
+                         "a key by --time, or give --time now");
     }
     const int64_t now = tsm_now();
     *time = j->arrival = now > j->arrival ? now : j->arrival + 1;
@@ -137,6 +150,46 @@ static void fill_cell(struct tsm_jsonl *j, size_t column)
     const struct tsm_jsonl_member *m = tsm_jsonl_find(j->object,
                                                       j->csv->table->columns[column].name);
     j->scan.cells[column] = m ? m->text : TSM_STR("");
+}
+
+/* Returns true if `m` may hold the time as well as `chosen` does, and gives another one. */
+static bool is_other_time(const struct tsm_jsonl_member *m, const struct tsm_jsonl_member *chosen,
+                          int64_t time)
+{
+    enum { DIGITS = 10, DECADE = 3652 * 86400 };
+    int64_t seconds;
+    if (m->section != TSM_JSONL_TOP || m->depth > chosen->depth ||
+        tsm_str_eq(m->text, chosen->text) || !tsm_csv_resembles_time(m->text))
+        return false;
+    if (tsm_str_eq(m->name, TSM_STR("time")))
+        return true;
+    if (tsm_csv_time_name(chosen->name) == TSM_CSV_NAMES_TIME ||
+        tsm_csv_has_word(m->name, "monotonic"))
+        return false;
+    if (tsm_csv_time_form(m->text, NULL) != TSM_CSV_TIME_NUMBER)
+        return true;
+    /* A number counts if it is a nearby time in seconds, or in a unit of 3, 6 or 9 more digits. */
+    const size_t digits = strspn(m->text.p, "0123456789");
+    return digits >= DIGITS && (digits - DIGITS) % 3 == 0 &&
+           tsm_parse_int(tsm_str(m->text.p, DIGITS), &seconds) && seconds != time / TSM_SEC &&
+           imaxabs(seconds - time / TSM_SEC) < DECADE;
+}
+
+static int check_other_times(struct tsm_jsonl *j, int64_t time)
+{
+    const struct tsm_csv_table *t = j->csv->table;
+    const struct tsm_jsonl_member *chosen = tsm_jsonl_find(j->object, t->columns[t->time].name);
+    for (size_t i = 0; i < j->object->n; i++) {
+        const struct tsm_jsonl_member *m = &j->object->members[i];
+        if (!is_other_time(m, chosen, time))
+            continue;
+        const struct tsm_csv_column *c = tsm_csv_column(t, m->name);
+        if (!c || c->role != TSM_CSV_TIME)
+            return tsm_err_set(&j->cause, TSM_EUSAGE,
+                               "both '%.*s' and '%.*s' may be the time: name one by --time",
+                               TSM_CSV_SHOWN(chosen->name), TSM_CSV_SHOWN(m->name));
+    }
+    return TSM_OK;
 }
 
 /* *later is as for tsm_csv_time(). */
@@ -165,7 +218,7 @@ static int read_time(struct tsm_jsonl *j, int64_t *time, int64_t *later)
     j->recent |= s->time >= YEAR_1980;
     *time = s->time;
     *later = s->later;
-    return TSM_OK;
+    return j->csv->opt->time.n ? TSM_OK : check_other_times(j, *time);
 }
 
 /* ---- tags and fields ---- */
@@ -303,6 +356,33 @@ static int read_member(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bo
 
 /* ---- points ---- */
 
+static void log_undo(struct tsm_jsonl *j, struct undo entry)
+{
+    TSM_GROW(j->undo, j->nundo + 1, j->capundo);
+    j->undo[j->nundo++] = entry;
+}
+
+/* A rejected line must not affect the types and duplicates of later ones. */
+static void roll_back(struct tsm_jsonl *j)
+{
+    while (j->nundo) {
+        const struct undo *u = &j->undo[--j->nundo];
+        if (u->seen)
+            tsm_csv_retract_row(u->seen, u->series, u->time);
+        else
+            tsm_csv_known_name(j->csv->context.known, u->measurement, u->name)->bits = u->bits;
+    }
+}
+
+static void note_name(struct tsm_jsonl *j, struct tsm_str name, unsigned bit)
+{
+    const struct tsm_str measurement = j->series.measurement;
+    struct tsm_csv_name *known = tsm_csv_known_name(j->csv->context.known, measurement, name);
+    if (!(known->bits & bit))
+        log_undo(j, (struct undo){.measurement = measurement, .name = name, .bits = known->bits});
+    known->bits |= bit;
+}
+
 static int compare_tags(const void *a, const void *b)
 {
     return tsm_str_cmp(((const struct tsm_tag *)a)->key, ((const struct tsm_tag *)b)->key);
@@ -329,6 +409,7 @@ static int number_duplicate(struct tsm_jsonl *j, struct tsm_point *p)
     struct tsm_csv_seen before;
     const char *tag = TSM_CSV_NUMBER_TAG;
     enum tsm_csv_repeat is = tsm_csv_note_row(&j->csv->repeats, p->hash, p->time, 1, 0, &before);
+    log_undo(j, (struct undo){.seen = &j->csv->repeats, .series = p->hash, .time = p->time});
     if (is == TSM_CSV_UNCHECKED)
         return REJECT(j, "this line may replace one that is no longer in memory: give more "
                          "--memory, or sort the input by time");
@@ -351,6 +432,8 @@ static int check_overwrite(struct tsm_jsonl *j, const struct tsm_point *p)
         const uint64_t column = tsm_csv_mix(p->hash, tsm_hash(f->name));
         const uint32_t value = tsm_csv_hash_value(f, column);
         enum tsm_csv_repeat is = tsm_csv_note_row(seen, column, p->time, 1, value, &before);
+        if (is != TSM_CSV_REPEAT)
+            log_undo(j, (struct undo){.seen = seen, .series = column, .time = p->time});
         if (is == TSM_CSV_UNCHECKED && !csv->unchecked.n++)
             tsm_csv_tell(csv, TSM_CSV_HINT, j->line,
                          "this line is out of order, and was compared with only a part of the "
@@ -359,6 +442,7 @@ static int check_overwrite(struct tsm_jsonl *j, const struct tsm_point *p)
             continue;
         tsm_csv_note_row(seen, column, p->time, 1, before.values,
                          &before); /* the first one stays */
+        csv->failed = true;        /* A checkpoint must let all lines load again. */
         return REJECT(j,
                       "an earlier line has the same series and time, but another '%.*s': load "
                       "all lines into a new measurement, with --tags for the keys that name a "
@@ -371,13 +455,11 @@ static int check_overwrite(struct tsm_jsonl *j, const struct tsm_point *p)
 /* Later lines and files get the same tags and types. */
 static void add_point(struct tsm_jsonl *j, const struct tsm_point *p)
 {
-    struct tsm_csv_known *known = j->csv->context.known;
     struct tsm_points *out = j->part->points;
     for (size_t i = p->first_field; i < out->nfields; i++)
-        tsm_csv_known_add(known, j->series.measurement, out->fields[i].name,
-                          1u << out->fields[i].type);
+        note_name(j, out->fields[i].name, 1u << out->fields[i].type);
     for (size_t i = 0; i < j->series.ntags; i++)
-        tsm_csv_known_add(known, j->series.measurement, j->series.tags[i].key, TSM_CSV_KNOWN_TAG);
+        note_name(j, j->series.tags[i].key, TSM_CSV_KNOWN_TAG);
     TSM_GROW(out->points, out->n + 1, out->cap);
     out->points[out->n++] = *p;
 }
@@ -390,7 +472,9 @@ static int read_members(struct tsm_jsonl *j, bool timed)
     int rc = TSM_OK;
     j->series.ntags = 0;
     j->series.measurement = tsm_jsonl_measurement(j->csv, o, &from);
-    j->from_database = tsm_jsonl_own_name(o) != NULL;
+    j->from_database = tsm_jsonl_own_name(j->csv, o) != NULL;
+    if (j->series.measurement.n > TSM_KEY_MAX)
+        return REJECT(j, "the measurement is longer than %d bytes", TSM_KEY_MAX);
     if (!j->series.measurement.n && (from || opt->measurement_column))
         return REJECT(j, "missing measurement");
     if (!j->series.measurement.n)
@@ -440,6 +524,8 @@ static int read_line(struct tsm_jsonl *j, struct tsm_str text)
     struct tsm_points *out = j->part->points;
     const size_t npoints = out->n, nfields = out->nfields;
     struct tsm_jsonl_line line = {0};
+    const bool recent = j->recent;
+    j->nundo = 0;
     int rc = tsm_jsonl_parse(&line, text, j->csv->layout.most, &j->cause);
     for (size_t i = 0; i < line.n && rc == TSM_OK; i++) {
         j->object = &line.objects[i];
@@ -451,6 +537,8 @@ static int read_line(struct tsm_jsonl *j, struct tsm_str text)
     if (rc != TSM_OK) {
         out->n = npoints;
         out->nfields = nfields;
+        j->recent = recent;
+        roll_back(j);
     }
     tsm_jsonl_line_release(&line);
     return rc;
@@ -510,6 +598,7 @@ void tsm_jsonl_close(struct tsm_jsonl *j)
     tsm_map_release(&j->rule_names);
     tsm_buf_release(&j->key);
     tsm_free(j->series.tags);
+    tsm_free(j->undo);
     tsm_free(j->rules);
     tsm_free(j);
 }

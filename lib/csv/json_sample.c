@@ -12,18 +12,24 @@ enum {
     TABLE_BYTES = 1 << 20,
 };
 
-const struct tsm_jsonl_member *tsm_jsonl_own_name(const struct tsm_jsonl_object *o)
+const struct tsm_jsonl_member *tsm_jsonl_own_name(struct tsm_csv *csv,
+                                                  const struct tsm_jsonl_object *o)
 {
     const struct tsm_jsonl_member *name = tsm_jsonl_get(o, TSM_JSONL_TOP, TSM_STR("name"));
     const struct tsm_jsonl_member *time = tsm_jsonl_get(o, TSM_JSONL_TOP, TSM_STR("time"));
     if (o->names[TSM_JSONL_FIELDS].used)
         return name ? name : tsm_jsonl_get(o, TSM_JSONL_TOP, TSM_STR("measurement"));
-    return time && (o->names[TSM_JSONL_TAGS].used || (name == o->members && time == name + 1))
-               ? name
-               : NULL;
+    if (!name || !time)
+        return NULL;
+    if (o->names[TSM_JSONL_TAGS].used)
+        return name;
+    if (!csv->name_decided)
+        csv->name_is_measurement = name == o->members && time == name + 1;
+    csv->name_decided = true;
+    return csv->name_is_measurement ? name : NULL;
 }
 
-struct tsm_str tsm_jsonl_measurement(const struct tsm_csv *csv, const struct tsm_jsonl_object *o,
+struct tsm_str tsm_jsonl_measurement(struct tsm_csv *csv, const struct tsm_jsonl_object *o,
                                      const struct tsm_jsonl_member **from)
 {
     const struct tsm_csv_options *opt = csv->opt;
@@ -31,7 +37,7 @@ struct tsm_str tsm_jsonl_measurement(const struct tsm_csv *csv, const struct tsm
         *from = tsm_jsonl_find(o, opt->measurement);
         return *from ? (*from)->text : TSM_STR("");
     }
-    *from = opt->measurement.n ? NULL : tsm_jsonl_own_name(o);
+    *from = opt->measurement.n ? NULL : tsm_jsonl_own_name(csv, o);
     if (*from && !o->names[TSM_JSONL_FIELDS].used && tsm_csv_is_listed(opt->tags, (*from)->name))
         *from = NULL;
     return *from ? (*from)->text : opt->measurement.n ? opt->measurement : csv->context.stem;
@@ -57,6 +63,8 @@ static bool add_columns(struct tsm_csv *csv, struct tsm_csv_table *t,
     const struct tsm_jsonl_member *from;
     const struct tsm_str measurement = tsm_jsonl_measurement(csv, o, &from);
     bool deeper = false;
+    if (measurement.n > TSM_KEY_MAX)
+        return false;
     t->guessed &= o->n == o->names[TSM_JSONL_TOP].used;
     for (size_t i = 0; i < o->n; i++) {
         const struct tsm_jsonl_member *m = &o->members[i];

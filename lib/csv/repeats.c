@@ -173,6 +173,18 @@ enum tsm_csv_repeat tsm_csv_note_row(struct tsm_csv_repeats *r, uint64_t series,
     return TSM_CSV_NEW;
 }
 
+void tsm_csv_retract_row(struct tsm_csv_repeats *r, uint64_t series, int64_t time)
+{
+    struct tsm_csv_seen before;
+    note_any_row(r, series, time, 0, 0, &before); /* This turns the list into a hash table. */
+    struct tsm_csv_seen *slot = slot_of(r, mix(series, time));
+    if (slot->values)
+        slot->values--;
+    else
+        slot->fields = 0;
+    span_of(r, series | 1)->latest = *slot;
+}
+
 void tsm_csv_repeats_release(struct tsm_csv_repeats *r)
 {
     tsm_free(r->spans);

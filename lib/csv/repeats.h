@@ -55,6 +55,8 @@ enum tsm_csv_repeat {
 /* series: its hash. Of a repeat, *before is what the earlier rows have had. */
 enum tsm_csv_repeat tsm_csv_note_row(struct tsm_csv_repeats *r, uint64_t series, int64_t time,
                                      uint64_t fields, uint32_t values, struct tsm_csv_seen *before);
+/* Undoes the call that noted a new row or, if counting, a repeat. */
+void tsm_csv_retract_row(struct tsm_csv_repeats *r, uint64_t series, int64_t time);
 void tsm_csv_repeats_release(struct tsm_csv_repeats *r);
 
 #endif

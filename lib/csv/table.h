@@ -141,6 +141,8 @@ struct tsm_csv {
     struct tsm_map types;
     struct tsm_csv_zones *zones;
     struct tsm_jsonl *json; /* NULL unless the input is JSON lines */
+    /* The first flat JSON object with "name" and "time" decides what "name" means in the input. */
+    bool name_decided, name_is_measurement;
     struct tsm_arena arena;
 
     pthread_rwlock_t lock;       /* parsers read these three, and the kinds */

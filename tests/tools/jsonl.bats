@@ -180,3 +180,62 @@ has() {
     [[ $output == *m.jsonl:3:* ]]
     has m 'm v='{5,2}
 }
+
+@test "a checkpoint lets the corrected command load all lines" {
+    printf '{"ts":1700000000,"v":%d}\n' 1 2 >m.jsonl
+    run -1 tsm-ingest --checkpoint place --fields typo m.jsonl
+    run -3 tsm-ingest --checkpoint place m.jsonl
+    tsm-ingest --checkpoint place --measurement k --duplicates keep m.jsonl
+    has k 'k v=1' 'k,duplicate=2 v=2'
+}
+
+# slowly MEASUREMENT FIRST LINE...: pipes the lines in once FIRST is stored as v=1.
+slowly() {
+    {
+        echo "$2"
+        wait_until has "$1" "$1 v=1" >&2 && printf '%s\n' "${@:3}"
+    } | tsm-ingest -f jsonl --measurement "$1"
+}
+
+@test "the first line of a pipe does not hide the times of later ones" {
+    run -3 slowly a '{"v":1}' '{"ts":1700000000,"v":2}' '{"timestamp":1700000001,"v":3}'
+    has a 'a v='{2,1}
+    local boot='{"boot":"2023-01-01T00:00:00Z"'
+    run -3 slowly b "$boot"',"v":1}' "$boot"',"time":1700000000,"w":2}'
+    has b 'b v=1'
+}
+
+@test "two likely times need --time" {
+    echo '{"created_at":1700000900,"tst":1700000000}' >m.jsonl
+    run -2 tsm-ingest m.jsonl
+    [[ $output == *'name one by --time'* ]]
+    tsm-ingest --time tst m.jsonl
+    has m "m created_at=1700000900 $T"
+}
+
+@test "a rejected line leaves no types or values behind" {
+    printf '{"ts":1700000000,%s}\n' '"v":1' '"w":1,"v":2' '"w":3' >m.jsonl
+    run -3 tsm-ingest --fields v,w m.jsonl
+    has m 'm v=1,w=3'
+    local start='{"name":"k","timestamp":1700000000,"fields":{"v"'
+    printf '{"metrics":[%s:"x"}},%s:1}}]}\n%s:2}}\n' "$start" "$start" "$start" >m.jsonl
+    run -3 tsm-ingest --duplicates keep m.jsonl
+    has k 'k v=2'
+}
+
+@test "the first line decides whether name is the measurement, which has a limited length" {
+    printf '%s\n' '{"name":"k","time":1700000000,"v":1}' '{"time":1700000001,"name":"k","v":2}' \
+        >a.jsonl
+    tac a.jsonl >b.jsonl
+    tsm-ingest a.jsonl b.jsonl
+    has /./ 'b name="k",v='{1,2} 'k v='{1,2}
+    printf '{"name":"%070000d","time":1700000002,"v":1}\n' 0 >>a.jsonl
+    run -3 tsm-ingest a.jsonl
+    [[ $output == *'measurement is longer'* ]]
+}
+
+@test "-f csv keeps the suffix .jsonl in the measurement" {
+    printf 'time,v\n1700000000,1.5\n' >x.jsonl
+    tsm-ingest -f csv x.jsonl
+    has /./ 'x.jsonl v=1.5'
+}

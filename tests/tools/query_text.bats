@@ -150,3 +150,31 @@ END
         /dev/null <typed
     [[ $output == *'cannot be changed'*'cannot be changed'*1820* && ! -e tsm-data ]]
 }
+
+@test "an empty TSM file is damaged under a temporary name too" {
+    for name in e.tsm.{tmp,bad}; do
+        touch "$name"
+        run -5 query 'SELECT v FROM m' "$name"
+    done
+}
+
+@test "the retention and write limits of an export hide no points" {
+    printf '%s\n' '# DDL' 'CREATE DATABASE d WITH DURATION 1d NAME p' \
+        'CREATE RETENTION POLICY q ON d DURATION 1d REPLICATION 1 FUTURE LIMIT 1h PAST LIMIT 1h' \
+        '# DML' '# CONTEXT-DATABASE:d' '# CONTEXT-RETENTION-POLICY:p' 'm v=1 0' \
+        '# CONTEXT-RETENTION-POLICY:q' 'm v=2 0' 'm v=3 9000000000000000000' >old.lp
+    run -0 query 'SELECT sum(v) FROM p.m, q.m' old.lp
+    [ "$output" = m,0,6 ]
+}
+
+@test "a table is compared with the earlier files" {
+    printf 'time,site,v\n2024-03-01,north,1\n2024-03-02,north,2\n' >a.csv
+    printf 'time,site,v\n2024-03-02,south,7\n2024-03-03,south,8\n' >b.csv
+    run -2 query --measurement m 'SELECT sum(v) FROM m' a.csv b.csv
+    [[ $output == *'--tags site'* ]]
+    [ "$(query --measurement m --tags site 'SELECT sum(v) FROM m' a.csv b.csv)" = 0,18 ]
+    printf 'time;v\n2024-03-01;950\n2024-03-02;987\n' >a.csv
+    printf 'time;v\n2024-03-03;1.039\n' >b.csv
+    run -2 query --measurement m 'SELECT sum(v) FROM m' a.csv b.csv
+    [[ $output == *'--decimal ,'* ]]
+}

@@ -73,7 +73,7 @@ enum tsm_load_format tsm_load_format_of(const struct tsm_load_options *opt, cons
     (void)(cut_suffix(&name, ".gz") || cut_suffix(&name, ".lz4") || cut_suffix(&name, ".zst") ||
            cut_suffix(&name, ".xz") || cut_suffix(&name, ".bz2"));
     bool csv = cut_suffix(&name, ".csv") || cut_suffix(&name, ".tsv");
-    bool json = !csv && (cut_suffix(&name, ".jsonl") || cut_suffix(&name, ".ndjson"));
+    bool json = !csv && !opt->csv && (cut_suffix(&name, ".jsonl") || cut_suffix(&name, ".ndjson"));
     (void)(csv || json || cut_suffix(&name, ".txt") || (opt->jsonl && cut_suffix(&name, ".json")));
     /* What a shell makes of <(command) has no name of its own. */
     *stem = is_stdin(path) || strncmp(path, "/dev/fd/", 8) == 0 || strcmp(path, "/dev/stdin") == 0
