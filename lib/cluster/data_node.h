@@ -122,7 +122,8 @@ struct tsm_data_node_options {
 int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_node **n,
                        struct tsm_err *err);
 struct tsm_service *tsm_data_node_service(struct tsm_data_node *n);
-/* The most series of each database (cluster/cardinality/series_limit.h); 0: no limit. By one thread only. */
+/* The most series of each database (cluster/cardinality/series_limit.h); 0: no limit. By one thread
+ * only. */
 int tsm_data_node_limit_series(struct tsm_data_node *n, uint64_t most, struct tsm_err *err);
 /* A clean stop: refuses new writes, waits for those on their way, writes all points to files, takes
  * a snapshot. influxd could open the directory then. After an error everything acknowledged is in

@@ -4,8 +4,8 @@
  *
  * A client is never taken back in time. Each answer says what it reflects, in X-Tsm-Index:
  * "EPOCH:GROUP:INDEX", the last two in hexadecimal and decimal digits. A request that sends this
- * back gets nothing older, on whichever member. After a recovery (cluster/recovery/recover.h) what clients
- * have seen may be missing: EPOCH and GROUP are others then, and such a request is refused.
+ * back gets nothing older, on whichever member. After a recovery (cluster/recovery/recover.h) what
+ * clients have seen may be missing: EPOCH and GROUP are others then, and such a request is refused.
  */
 #ifndef TSM_CLUSTER_GROUP_H
 #define TSM_CLUSTER_GROUP_H

@@ -3,8 +3,8 @@
  *
  * All members of a group have the same files. So tsm-ship works on the leader's
  * directory: one upload serves all. What it evicts or brings back there comes to the others by an
- * entry of the log (cluster/inventory/files.h). It goes on when a majority has that, so that no object is
- * released which the group still needs.
+ * entry of the log (cluster/inventory/files.h). It goes on when a majority has that, so that no
+ * object is released which the group still needs.
  */
 #include <inttypes.h>
 #include <stdio.h>

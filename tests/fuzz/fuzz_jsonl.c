@@ -1,6 +1,7 @@
 /*
- * tests/fuzz/fuzz_jsonl.c: reads any bytes as JSON lines; the first byte chooses options. Each point
- * must be valid line protocol, and the result must not depend on where the text is cut into pieces.
+ * tests/fuzz/fuzz_jsonl.c: reads any bytes as JSON lines; the first byte chooses options. Each
+ * point must be valid line protocol, and the result must not depend on where the text is cut into
+ * pieces.
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,5 @@
-/* cluster/cardinality/series_census.c: a set of series for each database, and the thread that renews them. */
+/* cluster/cardinality/series_census.c: a set of series for each database, and the thread that
+ * renews them. */
 #include "cluster/cardinality/series_census.h"
 
 #include "base/alloc.h"

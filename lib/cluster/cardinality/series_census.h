@@ -1,5 +1,6 @@
 /*
- * cluster/cardinality/series_census.h: which series each database of a node has (cluster/cardinality/series_limit.h).
+ * cluster/cardinality/series_census.h: which series each database of a node has
+ * (cluster/cardinality/series_limit.h).
  *
  * The applier adds the series that it stores. A thread reads the keys of all shards into a new set:
  * at first, and after a removal in that database. Until it has finished, the old set has too many

@@ -1,4 +1,5 @@
-/* cluster/cardinality/series_limit.c: decides about new series, and holds the writes that must wait. */
+/* cluster/cardinality/series_limit.c: decides about new series, and holds the writes that must
+ * wait. */
 #include "cluster/cardinality/series_limit.h"
 
 #include <inttypes.h>

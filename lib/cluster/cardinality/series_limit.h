@@ -1,11 +1,12 @@
 /*
- * cluster/cardinality/series_limit.h: a node's limit on the series of each database. It rejects before the log.
+ * cluster/cardinality/series_limit.h: a node's limit on the series of each database. It rejects
+ * before the log.
  *
  * As in influxd, the new series of a write are taken together or not at all; out of a spool, as
  * many as fit. Points of series that exist are always taken. So before a member rejects anything,
  * it catches up with its group, and waits for a count that knows of all deletes
- * (cluster/cardinality/series_census.h). Such a write is held, and a thread lets it go on. While a database has
- * no count, nothing is rejected.
+ * (cluster/cardinality/series_census.h). Such a write is held, and a thread lets it go on. While a
+ * database has no count, nothing is rejected.
  */
 #ifndef TSM_CLUSTER_SERIES_LIMIT_H
 #define TSM_CLUSTER_SERIES_LIMIT_H

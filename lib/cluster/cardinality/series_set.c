@@ -1,4 +1,5 @@
-/* cluster/cardinality/series_set.c: open addressing. The table grows by half when 4/5 of it are full. */
+/* cluster/cardinality/series_set.c: open addressing. The table grows by half when 4/5 of it are
+ * full. */
 #include "cluster/cardinality/series_set.h"
 
 #include "base/alloc.h"

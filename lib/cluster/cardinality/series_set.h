@@ -1,6 +1,6 @@
 /*
- * cluster/cardinality/series_set.h: a set of series, as the hashes of their keys: 10 to 15 bytes for each.
- * A zeroed struct is an empty set. Two series with the same 64 bits count as one.
+ * cluster/cardinality/series_set.h: a set of series, as the hashes of their keys: 10 to 15 bytes
+ * for each. A zeroed struct is an empty set. Two series with the same 64 bits count as one.
  */
 #ifndef TSM_CLUSTER_SERIES_SET_H
 #define TSM_CLUSTER_SERIES_SET_H

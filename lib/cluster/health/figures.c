@@ -1,5 +1,5 @@
-/* cluster/health/figures.c: the figures of a data node, as Prometheus, /debug/vars and SHOW STATS want
- * them. */
+/* cluster/health/figures.c: the figures of a data node, as Prometheus, /debug/vars and SHOW STATS
+ * want them. */
 #include <stdio.h>
 #include <string.h>
 

@@ -1,4 +1,5 @@
-/* cluster/health/health.h: whether a write and a query at this node would work. Nothing here waits. */
+/* cluster/health/health.h: whether a write and a query at this node would work. Nothing here
+ * waits. */
 #ifndef TSM_CLUSTER_HEALTH_H
 #define TSM_CLUSTER_HEALTH_H
 

@@ -1,6 +1,6 @@
 /*
- * cluster/health/ingress.h: the points and values that a node has stored since its start, by measurement,
- * for SHOW STATS. One thread counts; any may read.
+ * cluster/health/ingress.h: the points and values that a node has stored since its start, by
+ * measurement, for SHOW STATS. One thread counts; any may read.
  */
 #ifndef TSM_CLUSTER_INGRESS_H
 #define TSM_CLUSTER_INGRESS_H

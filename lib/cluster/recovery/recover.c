@@ -1,4 +1,5 @@
-/* cluster/recovery/recover.c: the data directory of a member that is left becomes that of a group of one. */
+/* cluster/recovery/recover.c: the data directory of a member that is left becomes that of a group
+ * of one. */
 #include "cluster/recovery/recover.h"
 
 #include "base/alloc.h"

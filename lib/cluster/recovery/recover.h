@@ -1,6 +1,6 @@
 /*
- * cluster/recovery/recover.h: the way back when a majority of a group is lost for good. The data directory
- * of a member that is left becomes that of a group of one.
+ * cluster/recovery/recover.h: the way back when a majority of a group is lost for good. The data
+ * directory of a member that is left becomes that of a group of one.
  */
 #ifndef TSM_CLUSTER_RECOVER_H
 #define TSM_CLUSTER_RECOVER_H

@@ -1,6 +1,6 @@
 /*
- * cluster/recovery/salvage.h: verifies and repairs the log of tsm-raftd, while no tsm-raftd has it. This
- * goes on where store/inspect/verify.h and store/inspect/repair.h end.
+ * cluster/recovery/salvage.h: verifies and repairs the log of tsm-raftd, while no tsm-raftd has it.
+ * This goes on where store/inspect/verify.h and store/inspect/repair.h end.
  *
  * What a damaged log still has goes to files, as at a start. Then the log becomes DIR/raft.bad, and
  * a new one begins.

@@ -1,10 +1,11 @@
 /*
  * net/objects/scan.h: a store reads TSM files that it keeps, for a machine that has evicted them.
  *
- * The question is "most", the number of files, their names, and the text of query/exec/remote/question.h,
- * packed by base/pack.h. The files are read as one shard, in which a later one wins; they have no
- * deletes. The answer is a stream of rows (query/context/rows_stream.h). It has at most `most`
- * bytes: whoever asks would rather read the files itself than get a longer one.
+ * The question is "most", the number of files, their names, and the text of
+ * query/exec/remote/question.h, packed by base/pack.h. The files are read as one shard, in which a
+ * later one wins; they have no deletes. The answer is a stream of rows
+ * (query/context/rows_stream.h). It has at most `most` bytes: whoever asks would rather read the
+ * files itself than get a longer one.
  */
 #ifndef TSM_NET_SCAN_H
 #define TSM_NET_SCAN_H

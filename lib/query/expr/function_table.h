@@ -69,7 +69,8 @@ enum tsm_function {
     TSM_FN_CEIL,
     TSM_FN_ROUND,
 
-    /* The numbers go to other machines (query/exec/remote/question.c), so newer functions come last. */
+    /* The numbers go to other machines (query/exec/remote/question.c), so newer functions come
+     * last. */
     TSM_FN_SUM_HLL,   /* an aggregate */
     TSM_FN_COUNT_HLL, /* a transform */
     TSM_FN_INCREASE,  /* this and the next: query/plan/meter.h */

@@ -24,8 +24,9 @@ struct tsm_damage {
     void *ctx;
     /* --skip-missing: go on without the blocks of evicted files that cannot be read (TSM_EAWAY) */
     bool skip_missing;
-    /* Called when a shard is opened that lacks files of its inventory (store/inventory/inventory.h). The
-     * work goes on without them, unless this returns an error. May be NULL. */
+    /* Called when a shard is opened that lacks files of its inventory
+     * (store/inventory/inventory.h). The work goes on without them, unless this returns an error.
+     * May be NULL. */
     int (*incomplete)(void *ctx, const char *message, struct tsm_err *err);
 };
 

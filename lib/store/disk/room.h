@@ -28,8 +28,8 @@ bool tsm_reserve_parse(struct tsm_str text, struct tsm_reserve *r);
 /* The reserve in bytes, on a disk of `total` bytes. */
 uint64_t tsm_reserve_bytes(struct tsm_reserve r, uint64_t total);
 
-/* As tsm_fs_free_space(), but the least of each over the disks of a data directory with separate folders
- * (store/disk/home.h). False: the disk does not say. */
+/* As tsm_fs_free_space(), but the least of each over the disks of a data directory with separate
+ * folders (store/disk/home.h). False: the disk does not say. */
 bool tsm_room_of(const struct tsm_fs *fs, const char *dir, uint64_t *room, uint64_t *total);
 
 enum { TSM_ROOM_WAIT_MS = 200 };

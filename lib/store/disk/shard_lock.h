@@ -33,8 +33,8 @@ int tsm_shard_lock_take(const struct tsm_fs *fs, const char *shard_dir, const ch
 int tsm_delete_lock_take(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
                          struct tsm_lock *l, struct tsm_err *err);
 void tsm_shard_lock_release(struct tsm_shard_lock *l); /* accepts a zeroed lock */
-/* The same after the shard was removed. Where open files cannot vanish (sys/ignored_files.h), the locks
- * have kept its folder: it goes now, or else with a later sweep (store/disk/sweep.h). */
+/* The same after the shard was removed. Where open files cannot vanish (sys/ignored_files.h), the
+ * locks have kept its folder: it goes now, or else with a later sweep (store/disk/sweep.h). */
 void tsm_shard_lock_release_removed(const char *shard_dir, struct tsm_shard_lock *l);
 
 #endif

@@ -3,7 +3,8 @@
  * not know, as after a restore of an older meta.db.
  *
  * A tool refuses the write. If it skipped the id, backups would take the unknown shard for dropped.
- * A daemon moves the files away, because a committed entry must have the same effect on all members.
+ * A daemon moves the files away, because a committed entry must have the same effect on all
+ * members.
  */
 #include "store/engine/engine_impl.h"
 

@@ -15,8 +15,8 @@
  * - Segments of tsmkit's log: keeps the sound records. Empty records take the place of lost ones,
  *   so that the sequence has no gap.
  * - Segments of influxd's log: keeps the sound records.
- * - Files that differ from the inventory (store/inventory/inventory.h): taken from a backup, or given up
- *   on request. Every change of a shard's files is an edit of its inventory.
+ * - Files that differ from the inventory (store/inventory/inventory.h): taken from a backup, or
+ *   given up on request. Every change of a shard's files is an edit of its inventory.
  * - meta.db is not repaired: a guess there would be worse than an error.
  *
  * Locks are only taken when something has to be changed: SHARD/lock for the files of a shard,

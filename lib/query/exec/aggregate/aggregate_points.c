@@ -1,7 +1,7 @@
 /*
- * query/exec/aggregate/aggregate_points.c: the functions that fold. The points of series are joined to points
- * of a shard, these to points of all shards, and these to points of all sources. influxd joins in
- * the same steps. They matter because each step chooses one of several equal points.
+ * query/exec/aggregate/aggregate_points.c: the functions that fold. The points of series are joined
+ * to points of a shard, these to points of all shards, and these to points of all sources. influxd
+ * joins in the same steps. They matter because each step chooses one of several equal points.
  */
 #include <stdlib.h>
 

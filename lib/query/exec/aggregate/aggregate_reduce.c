@@ -1,4 +1,5 @@
-/* query/exec/aggregate/aggregate_reduce.c: computes the points of a group's functions from their states. */
+/* query/exec/aggregate/aggregate_reduce.c: computes the points of a group's functions from their
+ * states. */
 #include "query/exec/aggregate/steps.h"
 #include "query/exec/shards/shards_fold.h"
 

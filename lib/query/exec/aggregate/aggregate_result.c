@@ -1,5 +1,5 @@
-/* query/exec/aggregate/aggregate_result.c: the points that a function gives for a group, and what stands
- * beside them. */
+/* query/exec/aggregate/aggregate_result.c: the points that a function gives for a group, and what
+ * stands beside them. */
 #include "query/exec/aggregate/aggregate.h"
 
 #include "base/alloc.h"

@@ -1,6 +1,6 @@
 /*
- * query/exec/aggregate/aggregate_rows.h: makes the rows of a group from the points of its calls. Private to
- * the executor.
+ * query/exec/aggregate/aggregate_rows.h: makes the rows of a group from the points of its calls.
+ * Private to the executor.
  */
 #ifndef TSM_QUERY_AGGREGATE_ROWS_H
 #define TSM_QUERY_AGGREGATE_ROWS_H

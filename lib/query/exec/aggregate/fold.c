@@ -1,5 +1,6 @@
 /*
- * query/exec/aggregate/fold.c: functions over the rows of a subquery, or over states from another source.
+ * query/exec/aggregate/fold.c: functions over the rows of a subquery, or over states from another
+ * source.
  *
  * The rows of an answer come one after the other. For each of its groups, the states of the calls
  * are kept until the answer is complete. Each run of rows in the same interval gives a point, as in

@@ -1,5 +1,6 @@
 /*
- * query/exec/aggregate/state.c: the points or values that a function keeps, and their form for the network.
+ * query/exec/aggregate/state.c: the points or values that a function keeps, and their form for the
+ * network.
  */
 #include "query/exec/aggregate/state.h"
 

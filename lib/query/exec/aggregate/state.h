@@ -1,6 +1,6 @@
 /*
- * query/exec/aggregate/state.h: what a function keeps of the values that it has seen, which is called its
- * state.
+ * query/exec/aggregate/state.h: what a function keeps of the values that it has seen, which is
+ * called its state.
  *
  * A function with an accumulator (query/expr/functions.h) keeps one point
  * per interval. The others keep values. One machine can begin an aggregate, and another one can

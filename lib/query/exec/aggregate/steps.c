@@ -1,6 +1,6 @@
 /*
- * query/exec/aggregate/steps.c: the transforms around a function. Each one takes the points of the one
- * before.
+ * query/exec/aggregate/steps.c: the transforms around a function. Each one takes the points of the
+ * one before.
  */
 
 #include "base/alloc.h"

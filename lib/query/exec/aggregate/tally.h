@@ -1,6 +1,6 @@
 /*
- * query/exec/aggregate/tally.h: computes a function that keeps values, while the values of a group come in.
- * Private to the executor.
+ * query/exec/aggregate/tally.h: computes a function that keeps values, while the values of a group
+ * come in. Private to the executor.
  *
  * The values come in the order in which influxd's function gets them: from slices of shards, from a
  * subquery, or from another machine. An interval is finished when a value outside of it has come.

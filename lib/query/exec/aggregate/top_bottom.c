@@ -1,7 +1,8 @@
 /*
- * query/exec/aggregate/top_bottom.c: top() and bottom(). influxd keeps the best points of an interval in a
- * heap (Go's container/heap), and sorts them with Go's sort. Neither is stable. If points are equal
- * in value and time, what stands beside them shows which ones were kept, and in which order.
+ * query/exec/aggregate/top_bottom.c: top() and bottom(). influxd keeps the best points of an
+ * interval in a heap (Go's container/heap), and sorts them with Go's sort. Neither is stable. If
+ * points are equal in value and time, what stands beside them shows which ones were kept, and in
+ * which order.
  */
 #include "query/exec/aggregate/top_bottom.h"
 

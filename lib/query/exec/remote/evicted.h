@@ -1,7 +1,7 @@
 /*
- * query/exec/remote/evicted.h: shards whose files have been evicted to stores (pool/pool.h) are read by
- * the stores, where that moves fewer bytes than their blocks have: for conditions on fields, and
- * for functions that summaries cannot answer.
+ * query/exec/remote/evicted.h: shards whose files have been evicted to stores (pool/pool.h) are
+ * read by the stores, where that moves fewer bytes than their blocks have: for conditions on
+ * fields, and for functions that summaries cannot answer.
  *
  * The files of a shard are split into parts, of which no two have rows of one series at the same
  * time. So each part can be read alone, like a machine of its own (machines.c), by one store that

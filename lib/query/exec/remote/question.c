@@ -1,7 +1,7 @@
 /*
- * query/exec/remote/question.c: packs and unpacks questions. For each part, the same function does both,
- * so that the order is always the same. Whatever comes from another machine is checked: numbers
- * have limits, and indexes lie within their lists.
+ * query/exec/remote/question.c: packs and unpacks questions. For each part, the same function does
+ * both, so that the order is always the same. Whatever comes from another machine is checked:
+ * numbers have limits, and indexes lie within their lists.
  */
 #include "query/exec/remote/question.h"
 

@@ -1,8 +1,8 @@
 /*
- * query/exec/remote/question.h: a question asks another machine for the points that a SELECT reads. It has
- * the measurements, time range, condition, fields and tags, the functions with their intervals, and
- * the tags to group by. It is not a text that must be parsed again: names, types and the tree of
- * the condition are packed as they are (base/pack.h).
+ * query/exec/remote/question.h: a question asks another machine for the points that a SELECT reads.
+ * It has the measurements, time range, condition, fields and tags, the functions with their
+ * intervals, and the tags to group by. It is not a text that must be parsed again: names, types and
+ * the tree of the condition are packed as they are (base/pack.h).
  */
 #ifndef TSM_QUERY_QUESTION_H
 #define TSM_QUERY_QUESTION_H

@@ -1,7 +1,7 @@
 /*
- * query/exec/remote/remote.c: another machine as a source. It gets a question (question.h). Its answer
- * becomes measurements in the plan, or batches for an operator. serve.c describes the form of the
- * answer.
+ * query/exec/remote/remote.c: another machine as a source. It gets a question (question.h). Its
+ * answer becomes measurements in the plan, or batches for an operator. serve.c describes the form
+ * of the answer.
  */
 #include "format/reason.h"
 #include "query/exec/formulas.h"

@@ -1,6 +1,6 @@
 /*
- * query/exec/remote/serve.c: answers the question of another machine from the shards of this one. A sink
- * gets the answer, in a form that remote.c reads:
+ * query/exec/remote/serve.c: answers the question of another machine from the shards of this one. A
+ * sink gets the answer, in a form that remote.c reads:
  *
  *   names    a statement for each measurement, whose number is that of its source. Its one series
  *            has the measurement's name, and a row for each field or tag: name, type

@@ -1,6 +1,6 @@
 /*
- * query/exec/series/cursor.h: reads the values of one field of one series in the order of time, batch by
- * batch. They are converted to the type that the query needs.
+ * query/exec/series/cursor.h: reads the values of one field of one series in the order of time,
+ * batch by batch. They are converted to the type that the query needs.
  */
 #ifndef TSM_QUERY_CURSOR_H
 #define TSM_QUERY_CURSOR_H

@@ -1,6 +1,7 @@
 /*
- * query/exec/series/filter_spans.h: the times at which the rows of a series may pass its filter, by the
- * minimum and maximum of each block. Blocks outside of these spans need not be read, of any field.
+ * query/exec/series/filter_spans.h: the times at which the rows of a series may pass its filter, by
+ * the minimum and maximum of each block. Blocks outside of these spans need not be read, of any
+ * field.
  */
 #ifndef TSM_QUERY_FILTER_SPANS_H
 #define TSM_QUERY_FILTER_SPANS_H

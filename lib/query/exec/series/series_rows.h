@@ -1,6 +1,6 @@
 /*
- * query/exec/series/series_rows.h: makes the rows of one series: joins its fields by time, and applies the
- * filter.
+ * query/exec/series/series_rows.h: makes the rows of one series: joins its fields by time, and
+ * applies the filter.
  *
  * With a driver, which is one of the fields, each of its values makes a row. Other fields are in
  * the row if they have a value at the same time. Without a driver, there is a row for each time at

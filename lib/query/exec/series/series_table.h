@@ -1,6 +1,6 @@
 /*
- * query/exec/series/series_table.h: numbers the series that the rows of a SELECT belong to. Several of
- * them may be the same series in the answer, because the answer only shows the tags that the
+ * query/exec/series/series_table.h: numbers the series that the rows of a SELECT belong to. Several
+ * of them may be the same series in the answer, because the answer only shows the tags that the
  * outermost SELECT groups by.
  */
 #ifndef TSM_QUERY_SERIES_TABLE_H

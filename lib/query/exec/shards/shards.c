@@ -1,6 +1,7 @@
 /*
- * query/exec/shards/shards.c: the shards of this machine as a source. Finds the series that a SELECT
- * reads. shards_rows.c gives their rows, and shards_fold.c computes functions block by block.
+ * query/exec/shards/shards.c: the shards of this machine as a source. Finds the series that a
+ * SELECT reads. shards_rows.c gives their rows, and shards_fold.c computes functions block by
+ * block.
  */
 #include "query/exec/run.h"
 

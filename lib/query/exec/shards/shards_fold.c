@@ -1,6 +1,6 @@
 /*
- * query/exec/shards/shards_fold.c: functions over shards. The groups are computed in waves, which fit into
- * memory.
+ * query/exec/shards/shards_fold.c: functions over shards. The groups are computed in waves, which
+ * fit into memory.
  */
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /*
- * query/exec/shards/shards_fold.h: functions over shards. As many groups as fit into memory are computed
- * at a time; they are called a wave.
+ * query/exec/shards/shards_fold.h: functions over shards. As many groups as fit into memory are
+ * computed at a time; they are called a wave.
  *
  * All series of a wave are read in parallel. Each task reads some of the series, and keeps a state
  * for each call. If the answer cannot show the order in which series are joined, their points are

@@ -1,6 +1,6 @@
 /*
- * query/exec/shards/shards_fold_blocks.c: reads the blocks of series and folds their values: this is where
- * functions over shards spend their time.
+ * query/exec/shards/shards_fold_blocks.c: reads the blocks of series and folds their values: this
+ * is where functions over shards spend their time.
  *
  *   read_series()      one series: which of its fields the functions read
  *   for_each_batch()   its values, a block at a time; or its rows, when a condition asks for fields

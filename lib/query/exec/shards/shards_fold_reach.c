@@ -1,6 +1,6 @@
 /*
- * query/exec/shards/shards_fold_reach.c: finds how far each group has to be read: for LIMIT and OFFSET,
- * and back in time for fill(carry).
+ * query/exec/shards/shards_fold_reach.c: finds how far each group has to be read: for LIMIT and
+ * OFFSET, and back in time for fill(carry).
  *
  * LIMIT and OFFSET count the rows of each call in each group. An interval in which one series has a
  * value gives the group a point. So a few series are read until they have shown enough such

@@ -1,4 +1,5 @@
-/* query/exec/shards/shards_fold_slices.c: cuts the time of groups into slices, and reads one at a time. */
+/* query/exec/shards/shards_fold_slices.c: cuts the time of groups into slices, and reads one at a
+ * time. */
 #include "query/exec/shards/shards_fold_slices.h"
 
 #include "base/alloc.h"

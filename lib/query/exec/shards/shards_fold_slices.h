@@ -1,6 +1,7 @@
 /*
- * query/exec/shards/shards_fold_slices.h: functions that keep values, over groups with many of them. The
- * shards are read in slices of time, each of them a wave, and the values go to tallies (tally.h).
+ * query/exec/shards/shards_fold_slices.h: functions that keep values, over groups with many of
+ * them. The shards are read in slices of time, each of them a wave, and the values go to tallies
+ * (tally.h).
  *
  * Shards that overlap in time, or a single one, are a stretch. A slice has whole stretches, since
  * influxd's order of equal times begins anew in each. Only a stretch that does not fit into memory

@@ -1,6 +1,6 @@
 /*
- * query/exec/shards/shards_rows_load.h: loads the rows of many series for a range of time. Several threads
- * load them; then they are put in influxd's order. Private to shards_rows.c.
+ * query/exec/shards/shards_rows_load.h: loads the rows of many series for a range of time. Several
+ * threads load them; then they are put in influxd's order. Private to shards_rows.c.
  */
 #ifndef TSM_QUERY_SHARDS_LOAD_H
 #define TSM_QUERY_SHARDS_LOAD_H

@@ -1,6 +1,6 @@
 /*
- * query/exec/shards/shards_states.c: gives the states of functions over shards. They are for another
- * machine, which asked for them (serve.c) and computes the results.
+ * query/exec/shards/shards_states.c: gives the states of functions over shards. They are for
+ * another machine, which asked for them (serve.c) and computes the results.
  */
 #include "query/exec/shards/shards_fold.h"
 

@@ -1,6 +1,6 @@
 /*
- * query/exec/shards/shards_summaries.c: functions over all values of a measurement, from the summaries of
- * blocks and the index of series alone.
+ * query/exec/shards/shards_summaries.c: functions over all values of a measurement, from the
+ * summaries of blocks and the index of series alone.
  *
  * Each file is read on its own, from its first series to its last. This needs no plan of the
  * series, and no shard that numbers its keys. It is possible when no value of a file can be

@@ -1,6 +1,6 @@
 /*
- * query/exec/shards/shards_summaries.h: functions over all values of a measurement, from what the files
- * know of themselves. Private to shards.c.
+ * query/exec/shards/shards_summaries.h: functions over all values of a measurement, from what the
+ * files know of themselves. Private to shards.c.
  */
 #ifndef TSM_QUERY_SHARDS_SUMMARIES_H
 #define TSM_QUERY_SHARDS_SUMMARIES_H

@@ -1,7 +1,7 @@
 /*
- * query/exec/subquery/join.h: JOIN. A join is a SELECT of its own, whose sources are the sides. Its columns
- * are theirs, as a.x and b.y. It inherits the dimensions of the SELECT that reads it, so rows
- * belong together if they have the same series and time.
+ * query/exec/subquery/join.h: JOIN. A join is a SELECT of its own, whose sources are the sides. Its
+ * columns are theirs, as a.x and b.y. It inherits the dimensions of the SELECT that reads it, so
+ * rows belong together if they have the same series and time.
  */
 #ifndef TSM_QUERY_JOIN_H
 #define TSM_QUERY_JOIN_H

@@ -1,4 +1,5 @@
-/* query/exec/subquery/subquery.c: converts the rows of a subquery to those that the outer query reads. */
+/* query/exec/subquery/subquery.c: converts the rows of a subquery to those that the outer query
+ * reads. */
 #include "query/exec/run.h"
 
 #include <math.h>
