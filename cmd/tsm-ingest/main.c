@@ -468,9 +468,11 @@ static void describe(void *ctx, struct tsm_str database, struct tsm_str measurem
     if (!asker.client && !tsm_fs_exists(&tsm_fs_posix, opt.common.data))
         return;
     int rc = tsm_csv_describe(&asker, measurement, !opt.csv.tags && !opt.csv.fields, known, &err);
-    if (rc != TSM_OK && rc != TSM_ENOTFOUND && !opt.common.quiet)
+    known->unreadable |= rc == TSM_EACCESS;
+    if (rc != TSM_OK && rc != TSM_ENOTFOUND && !opt.common.quiet &&
+        !(known->unreadable && opt.csv.tags && opt.csv.types))
         tsm_complain(&program,
-                     "warning: csv: the tags and types that exist are not known: %s; to store all "
+                     "warning: the tags and types that exist are not known: %s; to store all "
                      "files alike, give --tags and --types",
                      err.msg);
 }
@@ -484,8 +486,7 @@ static bool fetch(void *ctx, struct tsm_str database, const struct tsm_csv_reque
         return false;
     int rc = tsm_stored_rows(&asker, request, rows, &err);
     if (rc != TSM_OK && rc != TSM_ENOTFOUND && rc != TSM_EACCESS)
-        tsm_complain(&program, "warning: csv: the input is not compared with stored rows: %s",
-                     err.msg);
+        tsm_complain(&program, "warning: the input is not compared with stored rows: %s", err.msg);
     return rc == TSM_OK;
 }
 

@@ -93,7 +93,7 @@ static void advise(struct tsm_csv *csv, const struct tsm_points *points)
 {
     const struct tsm_csv_table *t = csv->table;
     struct tsm_str measurement = tsm_csv_measurement_of(points->points, &csv->arena);
-    bool first_load = !t->maker && csv->context.known->ask;
+    bool first_load = !t->maker && csv->context.known->ask && !csv->context.known->unreadable;
     for (size_t i = 0; i < t->ntags; i++)
         warn_of_split(csv, measurement, t->columns[t->tags[i].column].name);
     for (size_t i = 0; i < csv->nkinds; i++)

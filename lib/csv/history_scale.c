@@ -80,7 +80,10 @@ static int check_mark(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
                       struct tsm_err *err)
 {
     const bool as_fraction = k->either_point && k->point_by == '.';
-    if (as_fraction && lacks_thousands(csv, file, stored))
+    const bool new_decimals = csv->table->shape.separator == ';' && file->three_decimals &&
+                              stored->n > 1 && stored->fractions && !stored->three_decimals &&
+                              stored->largest > file->largest + 1;
+    if (as_fraction && (new_decimals || lacks_thousands(csv, file, stored)))
         return tsm_err_set(err, TSM_EUSAGE,
                            "'%.*s' would get numbers up to %g beside earlier ones up to %g, so the "
                            "point seems to mark thousands: give --decimal , or --decimal .",
@@ -97,40 +100,57 @@ static int check_mark(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
     return TSM_OK;
 }
 
+static struct tsm_str unit_of(const struct tsm_csv_kind *k)
+{
+    return k->unit.n ? k->unit : k->header_unit;
+}
+
 static int refuse_unit(const struct tsm_csv *csv, const struct tsm_csv_kind *k, struct tsm_str unit,
                        double largest, struct tsm_err *err)
 {
     struct tsm_buf options = {0};
+    tsm_csv_add_item(&options, "units", csv->opt->units, k->name, unit_of(k));
+    tsm_buf_printf(&options, " or, if they are in %.*s,", TSM_CSV_SHOWN(unit));
     tsm_csv_add_item(&options, "units", csv->opt->units, k->name, unit);
-    tsm_buf_puts(&options, " or");
-    tsm_csv_add_item(&options, "units", csv->opt->units, k->name, k->unit);
-    int rc = tsm_err_set(
-        err, TSM_EUSAGE,
-        "'%.*s' is in %.*s, but its earlier numbers, up to %g, seem to be in %.*s: "
-        "to name their unit, give%s",
-        TSM_CSV_SHOWN(k->name), TSM_CSV_SHOWN(k->unit), largest, TSM_CSV_SHOWN(unit),
-        tsm_buf_cstr(&options));
+    int rc = tsm_err_set(err, TSM_EUSAGE,
+                         "'%.*s' is in %.*s and far from its stored values, which reach %g: "
+                         "if those are in that unit too, give%s",
+                         TSM_CSV_SHOWN(k->name), TSM_CSV_SHOWN(unit_of(k)), largest,
+                         tsm_buf_cstr(&options));
     tsm_buf_release(&options);
     return rc;
 }
 
-/* The unit without a prefix is the likeliest alternative, so it may fit less closely. */
+/* A program that chooses prefixes prints numbers from 1 to below 1000, or 1024 for bytes. */
+static bool is_mantissa(const struct tsm_csv_magnitude *m, bool bytes)
+{
+    return m->largest >= 0 && m->largest < log10(bytes ? 1024 : 1000);
+}
+
+/* Values also change by themselves, as when an appliance enters standby, so a fit is not enough.
+ * Readings with a larger prefix have fractions, and few units are commonly printed with "m". */
 static int check_unit(struct tsm_csv *csv, const struct tsm_csv_kind *k,
                       const struct tsm_csv_magnitude *file, const struct tsm_csv_magnitude *stored,
                       struct tsm_err *err)
 {
     static const char *const prefixes[] = {"",  "k", "M",  "G",  "T",  "m",
                                            "µ", "n", "Ki", "Mi", "Gi", "Ti"};
-    const struct tsm_str base = tsm_csv_base_unit(k->unit);
-    const bool binary = k->unit.n == base.n + 2 && k->unit.p[1] == 'i';
+    const struct tsm_str own = unit_of(k), base = tsm_csv_base_unit(own);
+    const bool binary = own.n == base.n + 2 && own.p[1] == 'i', bytes = base.n && base.p[0] == 'B';
+    const bool may_be_smaller = own.n > base.n || tsm_csv_is_among(base, TSM_STR("s V A"), ' ');
     for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
         struct tsm_csv_scale scale;
         struct tsm_str unit = tsm_str_of(
             tsm_arena_printf(&csv->arena, "%s%.*s", prefixes[i], TSM_CSV_SHOWN(base)));
-        if (!tsm_csv_unit_scale(k->unit, unit, &scale) || (binary ? scale.tens : scale.twos))
+        if (!tsm_csv_unit_scale(own, unit, &scale) || (binary ? scale.tens : scale.twos))
             continue;
         const double shift = scale.tens + scale.twos * log10(2);
-        if (fabs(shift) >= 2 && fits_shifted(file, stored, shift, i ? 1 : 1.5))
+        if (!is_mantissa(file, bytes) || (i && !is_mantissa(stored, bytes)) ||
+            !(shift > 0 ? may_be_smaller : stored->fractions))
+            continue;
+        /* A header rarely changes its unit. Whole numbers without a prefix are the likeliest. */
+        const double tolerance = !k->unit.n ? 0.5 : i || stored->fractions ? 1 : 1.5;
+        if (fabs(shift) >= 2 && fits_shifted(file, stored, shift, tolerance))
             return refuse_unit(csv, k, unit, pow(10, stored->largest), err);
     }
     return TSM_OK;
@@ -151,10 +171,11 @@ static int check_field(struct tsm_csv *csv, struct comparison *c, const struct t
     struct tsm_csv_magnitude before = run->magnitude;
     if (!file.n)
         return TSM_OK;
-    file.has_unit = k->unit.n > 0;
+    file.has_unit = unit_of(k).n > 0;
     run->magnitude = file;
     const bool mark = doubts_mark(csv, k) && (k->either_point || file.largest >= 1.5);
-    const bool unit = k->unit_found && !before.has_unit; /* a run converts to its first unit */
+    /* A given unit wins, and a run converts to its first unit. */
+    const bool unit = file.has_unit && (k->unit_found || !k->unit.n) && !before.has_unit;
     if (!before.n && (mark || unit)) {
         struct tsm_csv_period *fetched = tsm_csv_known_period(&c->stored, k->measurement);
         if (!fetched->any && c->fetched++ < MEASUREMENTS) {
@@ -174,7 +195,8 @@ int tsm_csv_check_scale(struct tsm_csv *csv, const struct tsm_points *points,
     bool needed = csv->context.samples != NULL; /* a later file of the run may have a doubt */
     int rc = TSM_OK;
     for (size_t i = 0; i < csv->nkinds; i++)
-        needed |= csv->kinds[i]->unit_found || doubts_mark(csv, csv->kinds[i]);
+        needed |= csv->kinds[i]->unit_found || csv->kinds[i]->header_unit.n ||
+                  doubts_mark(csv, csv->kinds[i]);
     for (size_t i = 0; needed && i < points->n; i += points->nfields / CELLS + 1) {
         const struct tsm_point *p = &points->points[i];
         add_point(&c.file, tsm_csv_measurement_of(p, &c.file.keys), points, p);

@@ -2,6 +2,7 @@
  * stored rows, but only the first has another constant label and mostly other numbers. */
 #include "csv/history.h"
 #include "csv/series.h"
+#include "csv/time_sample.h"
 #include "base/banned.h"
 
 enum {
@@ -24,12 +25,30 @@ struct comparison {
     struct tsm_buf key;
     const struct tsm_field **cells; /* one stored row, by the table's columns */
     struct column *columns;
-    size_t rows; /* the number of stored rows that would be overwritten */
+    size_t rows;           /* the number of stored rows that would be overwritten */
+    size_t changed, inner; /* those with another number, and those not at either end of `times` */
+    struct tsm_csv_period times;
+    const struct tsm_csv_column *hour; /* from find_hour() */
+    bool other_hour;
 };
 
 static bool is_label(const struct tsm_csv_column *c)
 {
     return c->label && c->constant.n;
+}
+
+/* A file with one row cannot show that its column of hours belongs to the time. */
+static const struct tsm_csv_column *find_hour(const struct tsm_csv *csv,
+                                              struct tsm_csv_period times)
+{
+    const struct tsm_csv_table *t = csv->table;
+    if (!t->guessed || t->nparts || csv->json || csv->opt->time.n || times.first != times.last)
+        return NULL;
+    for (const struct tsm_csv_column *c = t->columns; c < t->columns + t->ncolumns; c++)
+        if (c->role == TSM_CSV_FIELD &&
+            tsm_csv_has_only(c->name, "hour hh stunde uur heure hora ora", ""))
+            return c;
+    return NULL;
 }
 
 static bool is_equal(const struct tsm_field *a, const struct tsm_field *b)
@@ -88,7 +107,9 @@ static void compare_point(struct comparison *c, const struct tsm_points *points,
     uint32_t row = tsm_map_get(&c->places, tsm_buf_view(&c->key), tsm_hash(tsm_buf_view(&c->key)));
     if (row == TSM_MAP_NONE || !spread_row(c, &c->stored.points[row]))
         return;
+    bool changed = false;
     c->rows++;
+    c->inner += p->time != c->times.first && p->time != c->times.last;
     for (size_t i = 0; i < p->nfields; i++) {
         const struct tsm_field *f = &points->fields[p->first_field + i];
         const struct tsm_csv_column *column = tsm_csv_column(t, f->name);
@@ -102,12 +123,15 @@ static void compare_point(struct comparison *c, const struct tsm_points *points,
             n->same++;
         n->changes += old && n->last && !is_equal(old, n->last);
         n->last = old ? old : n->last;
+        changed |= old && !is_label(column) && !is_equal(old, f);
+        c->other_hour |= old && column == c->hour && !is_equal(old, f);
     }
+    c->changed += changed;
 }
 
-/* Returns the column that shows another source, or NULL. A column that has the same constant on
- * both sides, such as a scale factor, says nothing about that. */
-static const struct tsm_csv_column *find_other_label(const struct comparison *c)
+/* Returns a label that has another constant value in the stored rows, or NULL. Sets *unlike if most
+ * numbers or rows differ too. A constant of both sides, such as a scale factor, is not counted. */
+static const struct tsm_csv_column *find_other_label(const struct comparison *c, bool *unlike)
 {
     const struct tsm_csv_table *t = c->csv->table;
     const struct tsm_csv_column *label = NULL;
@@ -121,7 +145,35 @@ static const struct tsm_csv_column *find_other_label(const struct comparison *c)
             label = &t->columns[i];
         }
     }
-    return different > same ? label : NULL;
+    *unlike = different > same || 2 * c->changed > c->rows;
+    return label;
+}
+
+/* Returns true if the points only touch a stored period, as daily files do that share midnight. */
+static bool only_touches(const struct comparison *c, size_t points, size_t limit)
+{
+    if (c->inner || points <= 2 * c->rows)
+        return false;
+    if (c->stored.points[c->stored.n - 1].time > c->times.last)
+        return true;
+    const struct tsm_csv_request request = {.measurement = c->measurement, .limit = 1};
+    struct tsm_points oldest = {0};
+    tsm_csv_known_rows(c->csv->context.known, &request, &oldest);
+    const bool earlier = oldest.n && oldest.points[0].time < c->times.first;
+    tsm_points_release(&oldest);
+    return earlier && c->stored.n < limit;
+}
+
+static int refuse_hour(const struct comparison *c, struct tsm_err *err)
+{
+    struct tsm_buf option = {0};
+    tsm_csv_add_time_columns(c->csv->table, &option);
+    int rc = tsm_err_set(err, TSM_EUSAGE,
+                         "the row would replace one of another hour; --duplicates last allows "
+                         "that; to keep both, load all files into a new measurement with%s,'%.*s'",
+                         tsm_buf_cstr(&option), TSM_CSV_SHOWN(c->hour->name));
+    tsm_buf_release(&option);
+    return rc;
 }
 
 static int refuse(const struct comparison *c, const struct tsm_csv_column *label,
@@ -148,7 +200,7 @@ static bool needs_check(const struct tsm_csv *csv, struct tsm_csv_period times)
         return false;
     for (size_t i = 0; i < t->ncolumns; i++)
         any |= is_label(&t->columns[i]);
-    return any;
+    return any || find_hour(csv, times);
 }
 
 int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points,
@@ -157,7 +209,7 @@ int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points
     if (!needs_check(csv, times))
         return TSM_OK;
     const size_t n = csv->table->ncolumns;
-    struct comparison c = {.csv = csv};
+    struct comparison c = {.csv = csv, .times = times, .hour = find_hour(csv, times)};
     c.measurement = tsm_csv_measurement_of(points->points, &c.stored.arena);
     c.cells = tsm_arena_alloc(&c.stored.arena, n * sizeof(void *));
     c.columns = tsm_arena_calloc(&c.stored.arena, n * sizeof *c.columns);
@@ -168,12 +220,20 @@ int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points
         index_row(&c, i);
     for (size_t i = 0; i < points->n && c.places.used; i++)
         compare_point(&c, points, &points->points[i]);
+    bool unlike;
+    const struct tsm_csv_column *label = find_other_label(&c, &unlike);
+    const bool overlaps = c.rows && !(label && only_touches(&c, points->n, request.limit));
     /* The first overlap decides for the whole file. Until then, the known gap needs no request. */
-    csv->checked = (struct tsm_csv_period){true, c.rows ? INT64_MIN : times.first, INT64_MAX};
-    if (!c.rows && c.stored.n && c.stored.points[0].time > INT64_MIN)
+    csv->checked = (struct tsm_csv_period){true, overlaps ? INT64_MIN : times.first, INT64_MAX};
+    if (!overlaps && c.stored.n && c.stored.points[0].time > INT64_MIN)
         csv->checked.last = c.stored.points[0].time - 1;
-    const struct tsm_csv_column *label = find_other_label(&c);
-    int rc = label ? refuse(&c, label, err) : TSM_OK;
+    int rc = c.other_hour                  ? refuse_hour(&c, err)
+             : label && overlaps && unlike ? refuse(&c, label, err)
+                                           : TSM_OK;
+    if (rc == TSM_OK && label)
+        tsm_csv_tell(csv, overlaps || unlike ? TSM_CSV_LOSS : TSM_CSV_HINT, 0,
+                     "rows of '%.*s' replace stored ones with another '%.*s'",
+                     TSM_CSV_SHOWN(label->constant), TSM_CSV_SHOWN(label->name));
     tsm_map_release(&c.places);
     tsm_buf_release(&c.key);
     tsm_points_release(&c.stored);

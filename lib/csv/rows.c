@@ -233,11 +233,17 @@ static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k
     }
     if (f->type != TSM_BOOLEAN && make_plain(p, k, cell, &number)) {
         struct tsm_str plain = tsm_str(number.text, number.n);
-        if (tsm_csv_read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f))
+        struct tsm_csv_scale scale;
+        if (k->converts && f->type == TSM_FLOAT &&
+            tsm_csv_unit_scale(k->header_unit, k->unit, &scale) &&
+            tsm_csv_scaled(plain, scale, &f->value.f))
+            return VALUE;
+        if (!k->converts &&
+            tsm_csv_read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f))
             return check_digits(p, k, plain, f);
     } else if (tsm_csv_is_null(p->csv, cell)) {
         return NO_VALUE;
-    } else if ((f->type != TSM_FLOAT && tsm_csv_read_plain(cell, f)) ||
+    } else if ((f->type != TSM_FLOAT && !k->converts && tsm_csv_read_plain(cell, f)) ||
                (k->unit.n && !p->s.cause.len && tsm_csv_amount(cell, &amount) &&
                 read_amount(p, k, &amount, f) == VALUE)) {
         return VALUE;
@@ -272,7 +278,7 @@ static enum reading read_value(struct parsing *p, struct tsm_csv_kind *k, struct
     }
     if (k->unmarked && tsm_csv_has_mark(cell))
         return UNDECIDED;
-    if (cell.n && (k->point_by == '.' || k->type != TSM_FLOAT) && !p->csv->nnulls &&
+    if (cell.n && (k->point_by == '.' || k->type != TSM_FLOAT) && !p->csv->nnulls && !k->converts &&
         tsm_csv_read_plain(cell, f))
         return check_digits(p, k, cell, f);
     return read_unusual(p, k, cell, f);

@@ -56,6 +56,8 @@ struct tsm_csv_kind {
     bool takes_commas;               /* 1,5 is a number */
     struct tsm_str unit;             /* that its numbers may have */
     bool unit_found;                 /* in the cells; else it was given */
+    struct tsm_str header_unit;      /* the unit that a row below the header names, or empty */
+    bool converts;                   /* plain numbers are converted from header_unit to unit */
     bool dropped;  /* while the type was open, many plain words were taken for no value */
     bool unmarked; /* no cell had either mark so far: the three above are decided by the first */
     bool hasty;    /* it has strings because of its first few cells */

@@ -521,6 +521,11 @@ static int check_reading(const struct tsm_csv *csv, const struct tsm_csv_kind *k
                          struct tsm_err *err)
 {
     struct tsm_buf text = {0};
+    if (err && k->unit.n && !k->unit_found && knows_only(k, TSM_STRING))
+        return tsm_err_set(err, TSM_EUSAGE,
+                           "csv: '%.*s' is a string field, so --units cannot apply: for numbers, "
+                           "give a new --measurement; for text, take it out of --units",
+                           TSM_CSV_SHOWN(k->name));
     if (!err || knows(k, TSM_STRING) || csv->table->maker)
         return TSM_OK;
     if (find_objection(csv, k, &text) && !k->given) {
@@ -622,8 +627,9 @@ static void tell_of_unit(struct tsm_csv *csv, const struct tsm_csv_kind *k)
     struct tsm_buf text = {0};
     begin_message(&text, k, k->tally->amounts.first, ": the numbers are stored without the unit");
     tsm_buf_printf(&text, ", in %.*s; %s", TSM_CSV_SHOWN(k->unit),
-                   knows_numbers(k) ? "if the field has another one so far, name that instead in"
-                                    : "to convert later files to it, give");
+                   knows_numbers(k) || csv->context.known->unreadable
+                       ? "if the field has another one so far, name that instead in"
+                       : "to convert later files to it, give");
     tsm_csv_add_item(&text, "units", csv->opt->units, k->name, k->unit);
     tsm_csv_tell(csv, knows_numbers(k) ? TSM_CSV_LOSS : TSM_CSV_HINT, 0, "%s", tsm_buf_cstr(&text));
     tsm_buf_release(&text);
@@ -659,6 +665,34 @@ static struct tsm_str given_unit(struct tsm_csv *csv, struct tsm_str field)
     }
     tsm_arena_release(&arena);
     return found;
+}
+
+/* Takes units such as kW or [kW] from the row below the header. kinds has one for each column. */
+static void read_header_units(struct tsm_csv *csv, struct tsm_csv_kind *const *kinds)
+{
+    const struct tsm_csv_table *t = csv->table;
+    struct tsm_str rest = tsm_str(t->header.p, (size_t)(t->text.p + t->text.n - t->header.p));
+    struct tsm_csv_scale scale;
+    uint32_t lines;
+    size_t n = 0;
+    tsm_csv_take_record(&t->shape, &rest, &lines);
+    struct tsm_str row = tsm_csv_take_record(&t->shape, &rest, &lines);
+    const struct tsm_str *cells = tsm_csv_split_all(&t->shape, row, true, &csv->table->arena, &n);
+    for (size_t i = 0; cells && n == t->width && i < n; i++) {
+        struct tsm_csv_kind *k = kinds[i];
+        struct tsm_str unit = cells[i];
+        if (unit.n > 2 && strchr("[(", unit.p[0]))
+            unit = tsm_str(unit.p + 1, unit.n - 2);
+        if (!k || k->decided || !unit.n || !tsm_csv_base_unit(unit).n)
+            continue;
+        k->header_unit = tsm_arena_str(&csv->arena, unit);
+        struct tsm_str to = k->unit.n ? k->unit
+                                      : tsm_csv_known_unit(csv->context.known, k->measurement,
+                                                           k->name, unit);
+        k->converts = tsm_csv_unit_scale(unit, to, &scale) && (scale.tens || scale.twos);
+        k->unit_found |= k->converts && !k->unit.n;
+        k->unit = k->converts ? tsm_arena_str(&csv->arena, to) : k->unit;
+    }
 }
 
 static int check_given_units(struct tsm_csv *csv, struct tsm_err *err)
@@ -727,6 +761,8 @@ static struct tsm_csv_kind **kinds_of_row(struct tsm_csv *csv, struct tsm_csv_sc
             kinds[i] = kind_of(csv, measurement, name,
                                given == TSM_MAP_NONE ? c->type : (enum tsm_type)given);
     }
+    if (csv->layout.units && csv->tables == 1)
+        read_header_units(csv, kinds);
     TSM_GROW(t->group, t->ngroups + 1, t->capgroups);
     t->group[t->ngroups].kinds = kinds;
     tsm_map_put(&t->groups, tsm_arena_str(&t->arena, key), tsm_hash(key), (uint32_t)t->ngroups++);

@@ -238,7 +238,7 @@ names() {
     table 'time,p\n@,1.2 kW\n' --measurement m first.csv
     gave 0 'p=900 p=1200'
     run -2 tsm-ingest -q m.csv
-    [[ $output == *'if the field has another one so far'*'give --units p:W or'* ]]
+    [[ $output == *'if the field has another one so far'*'give --units p:kW or, if they are in W, --units p:W'* ]]
     table 'date,hour,v\n2024-01-01,0,1\n2024-01-01,1,2\n'
     printf 'date,hour,v\n2024-01-01,2,3\n' >m.csv
     run tsm-ingest m.csv

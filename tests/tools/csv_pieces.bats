@@ -18,10 +18,14 @@ piece() {
 }
 
 # follow: runs the command of the last message or takes its first option, and loads m.csv again.
+# follow UNIT: takes the option for stored values in that unit instead.
 follow() {
     local options=()
     if [[ $output =~ run:\ (tsm-edit[[:print:]]*) ]]; then
         eval "${BASH_REMATCH[1]}"
+    elif (($#)); then
+        [[ $output =~ are\ in\ $1,\ (--units)\ ([[:graph:]]+) ]]
+        options=("${BASH_REMATCH[@]:1}")
     else
         [[ $output =~ give\ (--[a-z-]+)\ ([^ ]+)\ or ]]
         options=("${BASH_REMATCH[@]:1}")
@@ -77,13 +81,78 @@ stations() {
     piece 0 'time,v\nD1,950 W'
     piece 0 'time,v\nD2,300 W'
     piece 2 'time,v\nD3,1.2 kW'
-    follow
+    follow W
     values '950 300 1200'
     rm -r data
     piece 0 'time,v\nD1,1.2 kW'
     piece 2 'time,v\nD2,950 W'
-    follow
+    follow kW
     values '1.2 0.95'
+}
+
+@test "standby is no other prefix, and the first advice converts nothing" {
+    for row in '1500 1900 2 W' '900 950 1.2 W' '2 3 2000 W' '2 3 900 W' '1.5 2.1 0.002 kW'; do
+        read -r a b c unit <<<"$row"
+        piece 0 "time,v\nD1,$a $unit\nD2,$b $unit"
+        piece 0 "time,v\nD3,$c $unit"
+        values "$a $b $c"
+        rm -r data
+    done
+    piece 0 'time,v\nD1,950 kW'
+    piece 2 'time,v\nD2,1.2 kW'
+    follow
+    values '950 1.2'
+}
+
+@test "a row of units is compared and converted like units in cells" {
+    piece 0 'time,v\n,W\nD1,900\nD2,950'
+    mv m.csv first.csv
+    piece 2 'time,v\n,kW\nD3,1.001\nD4,1.3'
+    follow W
+    values '900 950 1001 1300'
+    rm -r data
+    piece 0 'time,v\n,[kW]\nD3,70\nD4,80' --measurement m first.csv
+    values '900 950 70000 80000'
+}
+
+@test "three decimals after larger numbers with fewer are doubted" {
+    piece 0 'Zeit;v\nD1;12,5\nD2;20,5'
+    piece 2 'Zeit;v\nD3;1.039'
+    follow
+    values '12.5 20.5 1039'
+}
+
+@test "--units is refused for a string field" {
+    piece 0 'time,v\nD1,900 W\nD2,1.2 kW' --measurement old
+    piece 2 'time,v\nD3,1.3 kW' --measurement old --units v:W
+    [[ $output == *'give a new --measurement'* ]]
+    tsm-ingest "${place[@]}" --measurement old m.csv
+    tsm-ingest "${place[@]}" --measurement m --units v:W m.csv
+    values 1300
+}
+
+@test "one other number in each row shows another station" {
+    piece 0 'time,s,t,rain,v\nD1,A,5,0,80\nD2,A,6,0,81'
+    piece 2 'time,s,t,rain,v\nD1,B,5,0,60'
+    piece 2 'time,s,t,rain,v\nD1,B,5,0,60\nD2,B,6,0,61'
+    piece 0 'time,s,t,rain,v\nD1,B,5,0,80' -q
+    [[ $output == *"replace stored ones with another 's'"* ]]
+}
+
+@test "files that share only a border row are one source" {
+    piece 0 'time,s,v\nD3,b,3\nD4,b,4\nD5,b,0'
+    piece 0 'time,s,v\nD5,c,5\nD6,c,6\nD7,c,7'
+    piece 0 'time,s,v\nD1,a,1\nD2,a,2\nD3,a,9'
+    values '1 2 9 4 5 6 7'
+}
+
+@test "a single row does not replace that of another hour" {
+    piece 0 'date,hour,v\nD1,5,9' --measurement old
+    piece 0 'date,hour,v\nD1,5,1' --measurement old
+    mv m.csv first.csv
+    piece 2 'date,hour,v\nD1,6,2' --measurement old
+    eval "tsm-ingest ${place[*]} --measurement m ${output##*measurement with} first.csv m.csv"
+    values '1 2' "time >= '2024-03-01T05:00:00Z'"
 }
 
 @test "dates that continue the stored ones need no option, and others still do" {
@@ -185,6 +254,13 @@ stations() {
     place=(-H "$(login=w:w url 0)" -b db)
     piece 0 'time;s;v\nD1;b;1.039' -q
     [ -z "$output" ]
+    piece 0 'time;s;p\nD1;a;1,5 kW\nD2;a;2,5 kW' --measurement other
+    [[ $output != *'later files'* && $output != *'all files need'* ]]
+    echo '{"time":1700000000,"dev":"a","t":1,"u":2}' >j.jsonl
+    run -0 tsm-ingest "${place[@]}" j.jsonl
+    [[ $output == *'give --tags and --types'* && $output != *csv:* ]]
+    run -0 tsm-ingest "${place[@]}" --tags dev --types t:float j.jsonl
+    [[ $output != *'give --tags'* ]]
     place=(-H "$(login=boss:b url 0)" -b db)
     values 1.039
     piece 2 'time;s;v\nD1;c;2.5'
