@@ -164,6 +164,22 @@ static bool only_touches(const struct comparison *c, size_t points, size_t limit
     return earlier && c->stored.n < limit;
 }
 
+/* Notes the hour of the first point. Returns true if an earlier file of the run had another. */
+static bool note_hour(const struct comparison *c, const struct tsm_points *points)
+{
+    const struct tsm_point *p = points->points;
+    struct tsm_csv_seen before;
+    for (size_t i = 0; c->hour && c->csv->context.samples && i < p->nfields; i++) {
+        const struct tsm_field *f = &points->fields[p->first_field + i];
+        const uint32_t value = tsm_csv_hash_value(f, 1);
+        if (tsm_str_eq(f->name, c->hour->name))
+            return tsm_csv_note_row(c->csv->context.samples, p->hash, p->time, 1, value, &before) ==
+                       TSM_CSV_REPEAT &&
+                   before.values != value;
+    }
+    return false;
+}
+
 static int refuse_hour(const struct comparison *c, struct tsm_err *err)
 {
     struct tsm_buf option = {0};
@@ -220,6 +236,7 @@ int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points
         index_row(&c, i);
     for (size_t i = 0; i < points->n && c.places.used; i++)
         compare_point(&c, points, &points->points[i]);
+    c.other_hour |= note_hour(&c, points);
     bool unlike;
     const struct tsm_csv_column *label = find_other_label(&c, &unlike);
     const bool overlaps = c.rows && !(label && only_touches(&c, points->n, request.limit));

@@ -151,7 +151,9 @@ stations() {
     piece 0 'date,hour,v\nD1,5,1' --measurement old
     mv m.csv first.csv
     piece 2 'date,hour,v\nD1,6,2' --measurement old
-    eval "tsm-ingest ${place[*]} --measurement m ${output##*measurement with} first.csv m.csv"
+    run -2 tsm-ingest "${place[@]}" --measurement both first.csv m.csv
+    [[ $output =~ --time\ [[:graph:]]+ ]]
+    eval "tsm-ingest ${place[*]} --measurement m ${BASH_REMATCH[0]} first.csv m.csv"
     values '1 2' "time >= '2024-03-01T05:00:00Z'"
 }
 
