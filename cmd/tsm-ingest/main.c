@@ -468,9 +468,9 @@ static void describe(void *ctx, struct tsm_str database, struct tsm_str measurem
     if (!asker.client && !tsm_fs_exists(&tsm_fs_posix, opt.common.data))
         return;
     int rc = tsm_csv_describe(&asker, measurement, !opt.csv.tags && !opt.csv.fields, known, &err);
-    known->unreadable |= rc == TSM_EACCESS;
+    known->unreadable |= rc != TSM_OK && rc != TSM_ENOTFOUND;
     if (rc != TSM_OK && rc != TSM_ENOTFOUND && !opt.common.quiet &&
-        !(known->unreadable && opt.csv.tags && opt.csv.types))
+        !(rc == TSM_EACCESS && opt.csv.tags && opt.csv.types))
         tsm_complain(&program,
                      "warning: the tags and types that exist are not known: %s; to store all "
                      "files alike, give --tags and --types",
@@ -484,7 +484,16 @@ static bool fetch(void *ctx, struct tsm_str database, const struct tsm_csv_reque
     struct tsm_err err;
     if (!asker.client && !tsm_fs_exists(&tsm_fs_posix, opt.common.data))
         return false;
-    int rc = tsm_stored_rows(&asker, request, rows, &err);
+    const struct tsm_client_options client = {
+        .stop = &stop, .timeout = opt.patience > TSM_SEC ? opt.patience : TSM_SEC};
+    struct tsm_query_control control = {
+        .deadline = client.timeout < TSM_WEEK ? tsm_monotonic() + client.timeout : 0};
+    asker.options.control = &control;
+    /* The client that writes has no timeout, so the query gets its own. */
+    int rc = asker.client ? tsm_server_client(&opt.common, &client, &asker.client, &err) : TSM_OK;
+    if (rc == TSM_OK)
+        rc = tsm_stored_rows(&asker, request, rows, &err);
+    tsm_client_free(asker.client);
     if (rc != TSM_OK && rc != TSM_ENOTFOUND && rc != TSM_EACCESS)
         tsm_complain(&program, "warning: the input is not compared with stored rows: %s", err.msg);
     return rc == TSM_OK;

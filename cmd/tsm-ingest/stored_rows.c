@@ -41,9 +41,9 @@ int tsm_stored_rows(struct tsm_asker *a, const struct tsm_csv_request *request,
     struct tsm_buf q = {0};
     tsm_buf_puts(&q, "SELECT * FROM ");
     tsm_quote_ident(&q, request->measurement);
-    if (request->start)
-        tsm_buf_printf(&q, " WHERE time %s %" PRId64,
-                       request->backward ? "<=" : ">=", *request->start);
+    if (request->times.any)
+        tsm_buf_printf(&q, " WHERE time >= %" PRId64 " AND time <= %" PRId64, request->times.first,
+                       request->times.last);
     tsm_buf_printf(&q, " ORDER BY time %s LIMIT %zu", request->backward ? "DESC" : "ASC",
                    request->limit);
     int rc = tsm_ask_rows(a, tsm_buf_view(&q), take_row, rows, err);
@@ -55,7 +55,9 @@ void tsm_stored_location(const struct tsm_asker *a, const struct tsm_common *com
                          struct tsm_buf *out)
 {
     tsm_buf_reset(out);
-    if (common->host)
+    if (tsm_str_starts(tsm_str_of(common->host), TSM_STR("unix:")))
+        tsm_csv_add_option(out, "host", tsm_str_of(common->host));
+    else if (common->host)
         tsm_csv_add_option(out, "host", tsm_str_of(tsm_client_name(a->client)));
     else
         tsm_csv_add_option(out, "data", tsm_str_of(common->data));

@@ -15,6 +15,8 @@
 /* ---- history.c ---- */
 
 struct tsm_csv_period tsm_csv_period_of(const struct tsm_points *points);
+/* Moves both ends outward by about so many nanoseconds, at most to the limits of valid times. */
+struct tsm_csv_period tsm_csv_widen(struct tsm_csv_period times, double before, double after);
 /* Gets the day of the measurement's newest or oldest row, since 1970. Returns false if unknown. */
 bool tsm_csv_stored_day(const struct tsm_csv *csv, bool newest, int64_t *day);
 /* Checks points before they are written. Returns TSM_EUSAGE if the stored rows contradict them. */

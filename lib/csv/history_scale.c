@@ -2,6 +2,7 @@
  * as 1.039 after 950, or 1.2 kW after 950 W. It compares orders of magnitude. */
 #include <math.h>
 
+#include "base/time.h"
 #include "csv/history.h"
 #include "csv/unit.h"
 #include "base/banned.h"
@@ -31,20 +32,25 @@ static void add_point(struct tsm_csv_known *set, struct tsm_str measurement,
     }
 }
 
-/* Uses the stored rows nearest to the file: those of its period, else before it, else after it. */
+/* Uses the stored rows nearest to the file: those of its period, else before it, else after it.
+ * It looks further than a month only if that has too few rows. */
 static void add_stored(const struct tsm_csv *csv, struct tsm_csv_known *set,
                        struct tsm_str measurement, struct tsm_csv_period times)
 {
-    struct tsm_csv_request request = {.measurement = measurement,
-                                      .start = &times.last,
-                                      .backward = true,
-                                      .limit = CELLS / csv->table->ncolumns + MANY};
+    const struct tsm_csv_period near = tsm_csv_widen(times, 31.0 * TSM_DAY, 31.0 * TSM_DAY);
+    const struct tsm_csv_period ranges[] = {{true, near.first, times.last},
+                                            {true, times.last, near.last},
+                                            {true, TSM_TIME_MIN, times.last},
+                                            {true, times.last, TSM_TIME_MAX}};
     struct tsm_points rows = {0};
-    tsm_csv_known_rows(csv->context.known, &request, &rows);
-    request.backward = false;
-    if (!rows.n)
+    bool covered = false;
+    for (size_t i = 0; i < 4 && !covered && rows.n < (i < 3 ? MANY : 1); i++) {
+        const struct tsm_csv_request request = {measurement, ranges[i], i % 2 == 0,
+                                                CELLS / csv->table->ncolumns + MANY};
+        rows.n = 0;
         tsm_csv_known_rows(csv->context.known, &request, &rows);
-    const bool covered = rows.n && rows.points[0].time == times.last;
+        covered = rows.n && rows.points[0].time == times.last;
+    }
     for (size_t i = 0; i < rows.n && (!covered || rows.points[i].time >= times.first); i++)
         add_point(set, measurement, &rows, &rows.points[i]);
     tsm_points_release(&rows);

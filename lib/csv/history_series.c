@@ -1,13 +1,15 @@
 /* csv/history_series.c: tells the file of another source from a corrected file. Both overwrite
  * stored rows, but only the first has another constant label and mostly other numbers. */
+#include "base/time.h"
 #include "csv/history.h"
 #include "csv/series.h"
 #include "csv/time_sample.h"
 #include "base/banned.h"
 
 enum {
-    CELLS = 30000, /* about this many stored values are fetched at once */
-    RUN = 10,      /* a stored label is constant if it lasts for this many rows on average */
+    CELLS = 30000,      /* about this many stored values are fetched for the first batch */
+    LATER_CELLS = 1000, /* and this many for a later one */
+    RUN = 10,           /* a stored label is constant if it lasts for this many rows on average */
 };
 
 /* These counts describe one column in the rows that would be overwritten. */
@@ -149,19 +151,36 @@ static const struct tsm_csv_column *find_other_label(const struct comparison *c,
     return label;
 }
 
+static bool has_rows(const struct comparison *c, int64_t first, int64_t last)
+{
+    const struct tsm_csv_request request = {c->measurement, {true, first, last}, .limit = 1};
+    struct tsm_points rows = {0};
+    if (first <= last)
+        tsm_csv_known_rows(c->csv->context.known, &request, &rows);
+    const bool any = rows.n;
+    tsm_points_release(&rows);
+    return any;
+}
+
 /* Returns true if the points only touch a stored period, as daily files do that share midnight. */
 static bool only_touches(const struct comparison *c, size_t points, size_t limit)
 {
-    if (c->inner || points <= 2 * c->rows)
-        return false;
-    if (c->stored.points[c->stored.n - 1].time > c->times.last)
-        return true;
-    const struct tsm_csv_request request = {.measurement = c->measurement, .limit = 1};
-    struct tsm_points oldest = {0};
-    tsm_csv_known_rows(c->csv->context.known, &request, &oldest);
-    const bool earlier = oldest.n && oldest.points[0].time < c->times.first;
-    tsm_points_release(&oldest);
-    return earlier && c->stored.n < limit;
+    const double reach = (double)c->times.last - (double)c->times.first + TSM_WEEK;
+    const struct tsm_csv_period near = tsm_csv_widen(c->times, reach, reach);
+    return !c->inner && points > 2 * c->rows && c->stored.n < limit &&
+           (has_rows(c, near.first, c->times.first - 1) ||
+            has_rows(c, c->times.last + 1, near.last));
+}
+
+/* Returns a period without stored rows that covers the points, or an empty one. It tries twice the
+ * length of the previous gap, in the direction of the file, so a long file needs few requests. */
+static struct tsm_csv_period next_gap(const struct comparison *c, struct tsm_csv_period previous)
+{
+    const double reach = 2 * ((double)previous.last - (double)previous.first);
+    const bool back = c->times.first < previous.first;
+    struct tsm_csv_period gap = tsm_csv_widen(c->times, back ? reach : 0, back ? 0 : reach);
+    gap.any = previous.any && !has_rows(c, gap.first, gap.last);
+    return gap;
 }
 
 /* Notes the hour of the first point. Returns true if an earlier file of the run had another. */
@@ -182,12 +201,15 @@ static bool note_hour(const struct comparison *c, const struct tsm_points *point
 
 static int refuse_hour(const struct comparison *c, struct tsm_err *err)
 {
-    struct tsm_buf option = {0};
-    tsm_csv_add_time_columns(c->csv->table, &option);
+    struct tsm_buf list = {0}, option = {0};
+    tsm_csv_add_name(&list, c->csv->table->columns[c->csv->table->time].name);
+    tsm_csv_add_name(&list, c->hour->name);
+    tsm_csv_add_option(&option, "time", tsm_buf_view(&list));
     int rc = tsm_err_set(err, TSM_EUSAGE,
                          "the row would replace one of another hour; --duplicates last allows "
-                         "that; to keep both, load all files into a new measurement with%s,'%.*s'",
-                         tsm_buf_cstr(&option), TSM_CSV_SHOWN(c->hour->name));
+                         "that; to keep both, load all files into a new measurement with%s",
+                         tsm_buf_cstr(&option));
+    tsm_buf_release(&list);
     tsm_buf_release(&option);
     return rc;
 }
@@ -229,10 +251,12 @@ int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points
     c.measurement = tsm_csv_measurement_of(points->points, &c.stored.arena);
     c.cells = tsm_arena_alloc(&c.stored.arena, n * sizeof(void *));
     c.columns = tsm_arena_calloc(&c.stored.arena, n * sizeof *c.columns);
-    const struct tsm_csv_request request = {
-        .measurement = c.measurement, .start = &times.first, .limit = CELLS / n + RUN};
-    tsm_csv_known_rows(csv->context.known, &request, &c.stored);
-    for (uint32_t i = 0; i < c.stored.n && c.stored.points[i].time <= times.last; i++)
+    const struct tsm_csv_request request = {c.measurement, times,
+                                            .limit = (csv->points ? LATER_CELLS : CELLS) / n + RUN};
+    const struct tsm_csv_period gap = next_gap(&c, csv->checked);
+    if (!gap.any)
+        tsm_csv_known_rows(csv->context.known, &request, &c.stored);
+    for (uint32_t i = 0; i < c.stored.n; i++)
         index_row(&c, i);
     for (size_t i = 0; i < points->n && c.places.used; i++)
         compare_point(&c, points, &points->points[i]);
@@ -241,9 +265,10 @@ int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points
     const struct tsm_csv_column *label = find_other_label(&c, &unlike);
     const bool overlaps = c.rows && !(label && only_touches(&c, points->n, request.limit));
     /* The first overlap decides for the whole file. Until then, the known gap needs no request. */
-    csv->checked = (struct tsm_csv_period){true, overlaps ? INT64_MIN : times.first, INT64_MAX};
-    if (!overlaps && c.stored.n && c.stored.points[0].time > INT64_MIN)
-        csv->checked.last = c.stored.points[0].time - 1;
+    csv->checked = overlaps  ? (struct tsm_csv_period){true, INT64_MIN, INT64_MAX}
+                   : gap.any ? gap
+                             : times;
+    csv->checked.any = overlaps || !c.stored.n;
     int rc = c.other_hour                  ? refuse_hour(&c, err)
              : label && overlaps && unlike ? refuse(&c, label, err)
                                            : TSM_OK;

@@ -12,18 +12,18 @@
 /* Bits of a name: 1 << type for each type that it has as a field, and this one. */
 enum { TSM_CSV_KNOWN_TAG = 1 << TSM_TYPES };
 
-/* A request for the first `limit` rows of a measurement in order of time, over all its series. */
-struct tsm_csv_request {
-    struct tsm_str measurement;
-    const int64_t *start; /* the time to begin at, or NULL for the oldest or newest row */
-    bool backward;
-    size_t limit;
-};
-
 /* A range of times that includes both ends. It is empty unless `any` is true. */
 struct tsm_csv_period {
     bool any;
     int64_t first, last;
+};
+
+/* A request for the first `limit` rows of a measurement in order of time, over all its series. */
+struct tsm_csv_request {
+    struct tsm_str measurement;
+    struct tsm_csv_period times; /* if this is empty, all times are searched */
+    bool backward;
+    size_t limit;
 };
 
 /* A summary of a field's absolute values, without zeros. */

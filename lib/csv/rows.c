@@ -218,6 +218,25 @@ static enum reading read_amount(struct parsing *p, const struct tsm_csv_kind *k,
                : WRONG;
 }
 
+/* Converts a number from the unit below the header. An integer must come out whole and exact. */
+static enum reading read_converted(struct parsing *p, const struct tsm_csv_kind *k,
+                                   struct tsm_str plain, struct tsm_field *f)
+{
+    struct tsm_csv_scale scale;
+    if (tsm_csv_unit_scale(k->header_unit, k->unit, &scale) &&
+        tsm_csv_scaled(plain, scale, &f->value.f)) {
+        const double v = f->value.f;
+        if (f->type == TSM_FLOAT)
+            return VALUE;
+        f->value.i = v < 0x1p53 && v > (f->type == TSM_INTEGER ? -0x1p53 : 0) ? (int64_t)v : 0;
+        if ((double)f->value.i == v)
+            return VALUE;
+    }
+    tsm_buf_printf(&p->s.cause, "invalid %s in %.*s: %.*s %.*s", tsm_type_name(f->type),
+                   TSM_CSV_SHOWN(k->unit), TSM_CSV_SHOWN(plain), TSM_CSV_SHOWN(k->header_unit));
+    return WRONG;
+}
+
 static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k,
                                  struct tsm_str cell, struct tsm_field *f)
 {
@@ -233,13 +252,9 @@ static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k
     }
     if (f->type != TSM_BOOLEAN && make_plain(p, k, cell, &number)) {
         struct tsm_str plain = tsm_str(number.text, number.n);
-        struct tsm_csv_scale scale;
-        if (k->converts && f->type == TSM_FLOAT &&
-            tsm_csv_unit_scale(k->header_unit, k->unit, &scale) &&
-            tsm_csv_scaled(plain, scale, &f->value.f))
-            return VALUE;
-        if (!k->converts &&
-            tsm_csv_read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f))
+        if (k->converts)
+            return read_converted(p, k, plain, f);
+        if (tsm_csv_read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f))
             return check_digits(p, k, plain, f);
     } else if (tsm_csv_is_null(p->csv, cell)) {
         return NO_VALUE;

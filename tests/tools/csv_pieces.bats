@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/csv_pieces.bats: a table that is loaded in several files is read alike in all of them.
-# shellcheck disable=SC2030,SC2031 # each test has its own place
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own place; ports and pids
 bats_require_minimum_version 1.5.0
 load ../lib/testbed
 
@@ -245,6 +245,54 @@ stations() {
         place=(-H "$(url $n)" -b "b$n")
         stations
     done
+}
+
+@test "advice names a socket and quotes a header" {
+    launch 0 tsm-raftd -d node
+    ready 0
+    place=(-H "unix:$PWD/node/raftd.sock" -b db)
+    piece 0 "date,hour (o'clock),s,v\nD1,5,a,1" --measurement old
+    piece 2 "date,hour (o'clock),s,v\nD1,5,b,2" --measurement old
+    [[ $output == *"--host unix:$PWD/node/raftd.sock "* ]]
+    piece 2 "date,hour (o'clock),s,v\nD1,6,a,2" --measurement old
+    [[ $output =~ --time\ [[:print:]]+ ]]
+    eval "tsm-ingest ${place[*]} ${BASH_REMATCH[0]} m.csv"
+    values 2 "time = '2024-03-01T06:00:00Z'"
+}
+
+@test "a row of units converts integers that come out whole" {
+    printf 'time,v\n,W\n2024-03-01,900\n' >first.csv
+    piece 3 'time,v\n,kW\nD2,1\nD3,1.001\nD4,1.0005' --types v:integer --measurement m first.csv
+    [[ $output == *'invalid integer in W: 1.0005 kW'* ]]
+    values '900 1000 1001'
+}
+
+@test "a backfill asks for bounded periods, and for many rows only once" {
+    launch 0 tsm-raftd -d node --log-queries-after 1ns
+    ready 0
+    place=(-H "$(url 0)" -b db)
+    piece 0 'time,s,v\n1700000007,north,1\n1800000000,north,1'
+    { echo time,s,v && seq -f '%.0f,south,2' 1700200000 -1 1700000000; } >m.csv
+    run -2 tsm-ingest "${place[@]}" --memory 32M m.csv
+    grep 'SELECT \*' log0 | tee asked
+    [ "$(grep -c 'LIMIT 10010' asked)" = 1 ]
+    run -1 grep -v 'time >= 1[67].* AND time <= 17' asked
+}
+
+@test "a SELECT without an answer is given up, and a failed SHOW means no first load" {
+    piece 0 'time,s,v\nD1,a,1'
+    launch 0 tsm-raftd -d data
+    ready 0
+    printf SELECT >lost
+    python3 "$BATS_TEST_DIRNAME/gate.py" "${ports[1]}" "${ports[0]}" 3>&- &
+    pids[1]=$!
+    wait_until curl -s "$(url 1)/ping"
+    run -0 timeout 60 tsm-ingest -H "$(url 1)" -b db --patience 1s m.csv
+    [[ $output == *'not compared with stored rows'* ]]
+    printf FIELD >./cut
+    place=(-H "$(url 1)" -b db)
+    piece 0 'time;v\nD2;2,5'
+    [[ $output == *'are not known'* && $output != *'later files'* ]]
 }
 
 @test "without the right to read, the file alone decides" {

@@ -2,6 +2,8 @@
 
 While the file `gate` exists, each connection only trickles after 1.5 MB in a direction.
 While the file `closed` exists, each request for /source waits, and adds a line to the file `held`.
+Each request that contains the text of the file `lost` is dropped; that of `cut` ends the
+connection.
 Each ping adds a line to the file `pings`.
 """
 
@@ -11,6 +13,7 @@ import socket
 import sys
 import threading
 import time
+from pathlib import Path
 
 
 def note(name):
@@ -24,6 +27,10 @@ def pump(source, target):
         while data := source.recv(8192):
             if passed > 1_500_000 and os.path.exists("gate"):
                 time.sleep(0.5)
+            if os.path.exists("lost") and Path("lost").read_bytes() in data:
+                continue
+            if os.path.exists("cut") and Path("cut").read_bytes() in data:
+                break
             if data.startswith(b"GET /ping"):
                 note("pings")
             if data.startswith(b"POST /source") and os.path.exists("closed"):

@@ -25,6 +25,7 @@ enum {
 struct lookup {
     struct tsm_request *r;
     bool closed; /* no more names are given out or asked for */
+    uint64_t query_size, work;
 };
 
 /* Takes the names from the form, or adds the member "needs" to the response. */
@@ -41,6 +42,11 @@ static bool list_names(void *ctx, const char *statement, size_t column, struct t
         l->closed = true;
         return false;
     }
+    /* Each source of a SELECT repeats the comparisons, also those among the query's own names. */
+    l->work += l->query_size * (given->value.n + l->query_size);
+    l->closed = l->work > WORK_MAX;
+    if (l->closed)
+        return false;
     for (size_t start = 0, i = 0; i < given->value.n; i++) {
         if (given->value.p[i] != '\n')
             continue;
@@ -102,7 +108,7 @@ static void respond(struct tsm_request *r, const struct tsm_bindings *bindings)
 {
     const struct tsm_str query = tsm_request_value(r, TSM_STR("q"));
     const struct tsm_str error = tsm_request_value(r, TSM_STR("error"));
-    struct lookup lookup = {r, (uint64_t)(query.n + error.n) * r->body.len > WORK_MAX};
+    struct lookup lookup = {r, (uint64_t)(query.n + error.n) * r->body.len > WORK_MAX, query.n, 0};
     const struct tsm_name_source source = {list_names, &lookup};
     struct tsm_ast ast = {0};
     struct tsm_buf hints = {0};
