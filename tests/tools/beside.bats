@@ -239,7 +239,8 @@ END
 @test "/hints explains only the first of very many sources" {
     serve
     curl -fsS "$url/hints" -d "q=SELECT+$(seq -s, -f v%g 200)+FROM+$(printf 'm,%.0s' {1..200})m" \
-        -d 'empty=true&SHOW+MEASUREMENTS=m%0A&SHOW+FIELD+KEYS+FROM+m=v%0A&SHOW+TAG+KEYS+FROM+m=' >out
+        -d 'empty=true&SHOW+MEASUREMENTS=m%0A' \
+        -d 'SHOW+FIELD+KEYS+FROM+m=v%0A&SHOW+TAG+KEYS+FROM+m=' >out
     count=$(grep -o "tag 'v1'" out | wc -l)
     ((count > 0 && count < 20))
 }
