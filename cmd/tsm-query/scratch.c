@@ -1,6 +1,8 @@
 /* tsm-query/scratch.c: the private engine as the target of a load and as a query's backend. */
 #include "tsm-query/scratch.h"
 
+#include <malloc.h>
+
 #include "base/banned.h"
 
 enum { PROGRAM_MEMORY = 16 << 20 };
@@ -111,6 +113,11 @@ int tsm_temp_engine_open(struct tsm_temp_engine *s, struct tsm_query_options *qu
 {
     *s = (struct tsm_temp_engine){.fs = tsm_fs_posix, .database = query->database, .rp = query->rp};
     s->fs.fsync = s->fs.fdatasync = s->fs.syncfs = skip_sync;
+    /* Each of a load's threads keeps freed memory, which must stay a small part of the limit. */
+    if (query->memory < (size_t)8 * PROGRAM_MEMORY) {
+        mallopt(M_MMAP_THRESHOLD, 128 << 10);
+        mallopt(M_TRIM_THRESHOLD, 128 << 10);
+    }
     int rc = tsm_temp_dir_create(&s->fs, "tsm-query", &s->temp, err);
     return rc == TSM_OK ? open_engine(s, query, err) : rc;
 }
@@ -127,6 +134,7 @@ int tsm_temp_engine_finish(struct tsm_temp_engine *s, struct tsm_query_options *
         return rc;
     /* Closing frees the writer's memory and ends its thread, which would get the shell's SIGINT. */
     tsm_engine_close(s->engine);
+    (void)malloc_trim(0);
     return open_engine(s, query, err);
 }
 
