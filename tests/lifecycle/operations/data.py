@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 from checks import check_queries, check_site
 from machine import wait_for
-from model import parse, split_series
+from model import expect, parse, split_series
 from points import DATABASES, DAY, DAYS, POLICIES, SECOND, WEEKS, batch
 from registry import POINTS, operation
 from sites import files
@@ -121,7 +121,12 @@ def load_csv(w, rng):
         row = {"time": when.replace(";", " "), "host": tags["host"], "i": n, "s": "grüße"}
         path.write_text(json.dumps(row))
     place = ["-d", w.site.dir, "-b", key.db, "-p", key.rp]
-    w.machine.run("tsm-ingest", *place, "--measurement", name, path)
+    command = "tsm-ingest", *place, "--measurement", name, path
+    stored = w.model.points.get(key._replace(field="s"))
+    first = w.machine.run(*command, ok=(0,) if stored is None else (0, 2))
+    if first.returncode:  # The row looks like that of another station.
+        expect("stored ones with another 's'" in first.err, "a load is refused", first.err)
+        w.machine.run(*command, "--duplicates", "last")
     w.model.points |= parse(f'{key.series} s="grüße",i={n}i {key.time}\n', key.db, key.rp)
     return True
 
