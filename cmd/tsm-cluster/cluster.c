@@ -20,7 +20,7 @@ void tsm_cluster_say(const void *c, const char *fmt, ...)
     vprintf(fmt, ap);
     va_end(ap);
     putchar('\n');
-    fflush(stdout);
+    (void)fflush(stdout); /* main() reports an error of stdout. */
 }
 
 const char *tsm_cluster_text(const json_t *object, const char *name)

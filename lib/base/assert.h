@@ -7,7 +7,7 @@
 #ifndef TSM_BASE_ASSERT_H
 #define TSM_BASE_ASSERT_H
 
-#define TSM_ASSERT(condition)                                                                      \
+#define TSM_ASSERT(condition) \
     ((condition) ? (void)0 : tsm_assertion_failed(__FILE__, __LINE__, #condition))
 
 /* Prints the place and aborts. The message is also appended to the file $TSM_TEST_ASSERTIONS, by

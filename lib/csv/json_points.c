@@ -540,6 +540,7 @@ static int read_line(struct tsm_jsonl *j, struct tsm_str text)
         j->recent = recent;
         roll_back(j);
     }
+    j->object = NULL;
     tsm_jsonl_line_release(&line);
     return rc;
 }

@@ -137,14 +137,14 @@ struct tsm_csv {
     struct tsm_csv_layout layout;
     struct tsm_csv_context context;
     struct tsm_buf header, sample; /* until the first table is made */
-    bool complete;
-    struct tsm_str *nulls; /* of the options, as types */
+    struct tsm_str *nulls;         /* of the options, as types */
     size_t nnulls;
     struct tsm_map types;
     struct tsm_csv_zones *zones;
     struct tsm_jsonl *json; /* NULL unless the input is JSON lines */
     /* The first flat JSON object with "name" and "time" decides what "name" means in the input. */
     bool name_decided, name_is_measurement;
+    bool complete; /* The sample is the whole input. */
     struct tsm_arena arena;
 
     pthread_rwlock_t lock;       /* parsers read these three, and the kinds */
@@ -167,12 +167,12 @@ struct tsm_csv {
     struct tsm_csv_hour hour;
     bool told_of_rounding, told_of_skipped;
     bool told_of_hour, in_hour; /* the second: the last point is in it */
+    bool misread;               /* another reading would have avoided some clash */
     struct tsm_csv_repeats repeats;
     struct tsm_csv_count {
         uint64_t n, line; /* of the first */
     } repeated, clashes, unchecked;
     uint64_t points;
-    bool misread;           /* another reading would have avoided some clash */
     uint64_t doubt;         /* the line of an unchecked row that is likely to clash */
     const char *clash_zone; /* would explain all clashes */
     uint64_t valueless, dropped;

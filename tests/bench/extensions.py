@@ -106,7 +106,7 @@ def measure_limit(directory: str) -> None:
           Raftd(f"{directory}/limited", *options, "1000000000") as limited):
         for text in ("SELECT v FROM m ORDER BY v LIMIT 3",
                      "SELECT mean(x) FROM (SELECT v * w AS x FROM m)"):
-            runs = [[response_time(server, text) for server in (free, limited)] for _ in range(RUNS)]
+            runs = [[response_time(s, text) for s in (free, limited)] for _ in range(RUNS)]
             without, under = (statistics.median(side) for side in zip(*runs, strict=True))
             print(f"| `{text}` | {without:.1f} | {under:.1f} | {under / without:.2f} |", flush=True)
 

@@ -37,6 +37,7 @@ def ingest(build, folder, text, options, answers=()):
     answers = dict(answers)
     Path(folder, "m.csv").write_bytes(text)
     for attempt in range(4):
+        remedied = attempt > 0
         done = run(build, folder, f"tsm-ingest -v -j1 -d data -b db {options} m.csv")
         message = "".join(re.findall(r"(?m)^tsm-ingest: m.csv[:\d]*: csv: .*", done.stderr))
         command = re.search(r"run: (tsm-edit .*)", message)
@@ -48,7 +49,7 @@ def ingest(build, folder, text, options, answers=()):
         else:
             name = option[1].split()[0]
             options += f" {name} {answers[name]}" if name in answers else option[1]
-    return done, attempt > 0
+    return done, remedied
 
 
 def points(build, folder):
@@ -62,7 +63,7 @@ def splits(build, text):
     words = shlex.split("".join(re.findall(r"m.csv: (--format csv .*)", said)))
     if not words:
         return
-    found = dict(zip(words[::2], words[1::2]))
+    found = dict(zip(words[::2], words[1::2], strict=False))
     separator = {"tab": "\t", "blanks": " "}.get(found["--separator"], found["--separator"])
 
     def cells(line):
@@ -74,7 +75,7 @@ def splits(build, text):
     names = found["--columns"].split(",") if "--columns" in found else cells(lines[start - 1])
     days, series = collections.defaultdict(list), collections.defaultdict(list)
     for line in filter(bytes.strip, lines[start:]):
-        row = dict(zip(names, cells(line)))
+        row = dict(zip(names, cells(line), strict=False))
         time = " ".join(row.get(name, "") for name in found["--time"].split(","))
         time = re.sub(r"^(\d+\W\d+[./-]\d+) .*", r"\1", time)  # a column of hours
         days[re.sub(r"[ T]+(\d+:\d\d|\d{6}).*", "", time)].append(line)
@@ -125,7 +126,7 @@ def main():
         for split, header, pieces in found:
             results = [compare(build, header, pieces) for build in builds]
             print(path, "by", split, *(result for result, _ in results), results[0][1], flush=True)
-            for build, (result, _) in zip(builds, results):
+            for build, (result, _) in zip(builds, results, strict=True):
                 counts[build][split, result] += 1
     for build in builds:
         print(build, *(f"by {s} {r}: {n};" for (s, r), n in sorted(counts[build].items())))
