@@ -75,6 +75,11 @@ new_files() {
     # Over the whole tree, since a pathspec would hide where a moved file came from.
     added=$(git diff-index -z -M50% -l0 --diff-filter=A --name-only $BASELINE -- | tr '\0' '\n'
         exit "${PIPESTATUS[0]}") || exit 1
+    # A file that changed much before it moved resembles the baseline too little for that. So the
+    # moves since release 0.5.0 are also followed commit by commit.
+    added=$(git log --reverse --format= -M80% --diff-filter=R --name-status a6e2c9bc.. |
+        awk -F '\t' 'NF == 1 { old[$1] } $2 in old { old[$3]; print $3 }' \
+            <(git ls-tree -r --name-only $BASELINE) - | grep -vFxf - <(echo "$added"))
     files=()
     while IFS= read -r file; do
         case $language:$file in
