@@ -19,16 +19,6 @@ struct tsm_csv_period tsm_csv_period_of(const struct tsm_points *points)
     return times;
 }
 
-struct tsm_csv_period tsm_csv_widen(struct tsm_csv_period times, double before, double after)
-{
-    const double first = (double)times.first - before, last = (double)times.last + after;
-    if (before > 0)
-        extend(&times, first > (double)TSM_TIME_MIN ? (int64_t)first : TSM_TIME_MIN);
-    if (after > 0)
-        extend(&times, last < (double)TSM_TIME_MAX ? (int64_t)last : TSM_TIME_MAX);
-    return times;
-}
-
 bool tsm_csv_stored_day(const struct tsm_csv *csv, bool newest, int64_t *day)
 {
     const struct tsm_csv_request request = {

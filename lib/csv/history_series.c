@@ -281,3 +281,17 @@ int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points
     tsm_points_release(&c.stored);
     return rc;
 }
+
+struct tsm_csv_period tsm_csv_widen(struct tsm_csv_period times, double before, double after)
+{
+    const double first = (double)times.first - before, last = (double)times.last + after;
+    if (before > 0) {
+        const int64_t t = first > (double)TSM_TIME_MIN ? (int64_t)first : TSM_TIME_MIN;
+        times.first = t < times.first ? t : times.first;
+    }
+    if (after > 0) {
+        const int64_t t = last < (double)TSM_TIME_MAX ? (int64_t)last : TSM_TIME_MAX;
+        times.last = t > times.last ? t : times.last;
+    }
+    return times;
+}
