@@ -1,4 +1,4 @@
-/* edit/formula.h: computes the expression of set-field for one series. */
+/* edit/formula.h: evaluates the expression that `tsm-edit set-field` assigns, for one series. */
 #ifndef TSM_EDIT_FORMULA_H
 #define TSM_EDIT_FORMULA_H
 

@@ -17,7 +17,7 @@ struct tsm_editor {
     int64_t start;      /* when the edit first ran; serves as now() and as the edit's id */
     bool alone;         /* No other client can have changed the database since it was read. */
     bool rejected;      /* The database has permanently rejected a change. */
-    bool guarded;       /* This convert stops if it might write deleted values back. */
+    bool guarded;       /* This type conversion stops if it might restore deleted values. */
 };
 
 /* Returns the earliest timestamp that policy p will still accept in `margin` nanoseconds. */
@@ -27,7 +27,8 @@ static inline int64_t tsm_edit_oldest(const struct tsm_editor *e, const struct t
     return p->duration ? e->opt->now() - p->duration + margin : INT64_MIN;
 }
 
-/* Raises `oldest` so that a point's copy, shifted by `by`, does not expire either. */
+/* Given `oldest`, the earliest unexpired timestamp, returns the earliest timestamp t for which
+ * neither t nor t + by has expired. Saturates at INT64_MAX. */
 static inline int64_t tsm_edit_oldest_pair(int64_t oldest, int64_t by)
 {
     if (by >= 0 || oldest == INT64_MIN)
@@ -35,9 +36,10 @@ static inline int64_t tsm_edit_oldest_pair(int64_t oldest, int64_t by)
     return oldest > INT64_MAX + by ? INT64_MAX : oldest - by;
 }
 
-/* Has the store watch the edit's measurements for other clients' changes, except in a dry run.
- * While the saved file shows an edit or undo in progress, this also blocks other edits. convert
- * blocks deletes too, as they would miss the values that it has yet to write back. */
+/* Starts detecting other clients' changes to the edit's measurements, except in a dry run. While an
+ * edit or undo is in progress, this also blocks other edits. A type conversion blocks deletes too,
+ * as they would miss the values that it has yet to write back. `canary` says whether to create,
+ * check or remove the marker file that a delete would remove. */
 static inline int tsm_edit_watch_canary(const struct tsm_editor *e, enum tsm_canary_step canary,
                                         struct tsm_err *err)
 {
@@ -65,32 +67,33 @@ static inline int tsm_edit_end_watch(const struct tsm_editor *e, struct tsm_err 
     return e->store->watch(e->store->ctx, NULL, 0, none, err);
 }
 
-/* request.c: empties the saved file, and writes the request r to it. */
+/* Empties the edit's undo file, and writes the command's arguments r to it (request.c). */
 int tsm_edit_begin_file(struct tsm_editor *e, const struct tsm_edit_arguments *r,
                         struct tsm_err *err);
-/* Returns the request in a saved file. Its strings belong to s. */
+/* Returns the command's arguments as recorded in the undo file s, which owns their strings. */
 struct tsm_edit_arguments tsm_edit_saved_request(struct tsm_edit_saved *s);
-/* Verifies the saved file, and replaces e->command and e->start with the saved ones. */
+/* Verifies the edit's undo file, and loads the command and start time that it records into e. */
 int tsm_edit_adopt_file(struct tsm_editor *e, struct tsm_err *err);
 
-/* gather.c: reads and checks the old points, and saves them unless this is a dry run. */
+/* Reads and checks the points to edit and, except in a dry run, saves them for undo (gather.c). */
 int tsm_edit_gather(struct tsm_editor *e, struct tsm_err *err);
 /* Has the database check and prepare for a planned edit, and passes any warning to the user. */
 int tsm_edit_prepare(const struct tsm_editor *e, struct tsm_edit_plan plan, struct tsm_err *err);
 /* Counts the values that still have the old name or type, in e->result->left. */
 int tsm_edit_count_left(struct tsm_editor *e, struct tsm_err *err);
 
-/* apply.c: executes (TSM_AFTER) or undoes (TSM_BEFORE) the edit in the verified saved file. */
+/* Executes (TSM_AFTER) or undoes (TSM_BEFORE) the edit in e's verified undo file (apply.c). */
 int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *err);
 /* Returns 1 if the database has any of the edit's old (TSM_BEFORE) or new (TSM_AFTER) values, 0 if
  * it has none, or a negative error. */
 int tsm_edit_find(struct tsm_editor *e, enum tsm_edit_side side, struct tsm_err *err);
-/* Returns the number of values that the chunks in [begin, end) change. */
+/* Returns how many values the edit changes in the batches [begin, end) of its undo file. */
 uint64_t tsm_edit_count(const struct tsm_editor *e, size_t begin, size_t end);
 /* Returns TSM_ECONFLICT if newer values keep a field from getting its old type back. */
 int tsm_edit_check_undo(struct tsm_editor *e, struct tsm_err *err);
 
-/* Returns true if edited values may remain. Even an undo misses values that have moved since. */
+/* Returns true if the database may still hold values written by the edit whose undo file is s: the
+ * edit is not undone, or the undo skipped values that had been changed or moved since. */
 static inline bool tsm_edit_leaves_values(const struct tsm_edit_saved *s)
 {
     return s->phase != TSM_EDIT_UNDONE || s->overwritten;
@@ -101,10 +104,12 @@ struct tsm_edit_earlier {
     struct tsm_edit_earlier *next;
     const char *path;
     struct tsm_str measurement, field; /* the edit's source; an empty field means all fields */
-    bool overlaps;          /* It may have left values in the new edit's field and time range. */
-    struct tsm_editor edit; /* Only `store`, `opt` and `start` are set until it is opened. */
+    /* This earlier edit may have left values in the field and time range of the new edit. */
+    bool overlaps;
+    /* the earlier edit's state; until its undo file is opened, it has only store, opt and start */
+    struct tsm_editor edit;
 };
-/* results.c: opens and verifies the saved file of x, unless it is open. */
+/* Opens and verifies the undo file of the earlier edit x, unless it is open (results.c). */
 int tsm_edit_open_earlier(struct tsm_edit_earlier *x, struct tsm_err *err);
 
 /* Returns true if x may have moved values that were put into this field at the time `since`. */
@@ -121,8 +126,8 @@ struct tsm_edit_search {
     const struct tsm_edit_command *selection;
     struct tsm_edit_earlier *moves; /* the edits that have moved or converted values */
 };
-/* Returns 1 if the stored values that q covers include one that the earlier set-field edit e has
- * computed, 0 if they do not, or a negative error. */
+/* Searches the part of the database that q selects for a value computed by e, an earlier run of
+ * `tsm-edit set-field`. Returns 1 if there is one, 0 if not, or a negative error. */
 int tsm_edit_find_results(const struct tsm_edit_search *q, struct tsm_editor *e,
                           struct tsm_err *err);
 

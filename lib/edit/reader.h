@@ -1,4 +1,4 @@
-/* edit/reader.h: reads policies, names and values for an edit, through struct tsm_copier. */
+/* edit/reader.h: queries a database for the retention policies, schema and values to be edited. */
 #ifndef TSM_EDIT_READER_H
 #define TSM_EDIT_READER_H
 
@@ -10,7 +10,7 @@
 struct tsm_edit_policy {
     struct tsm_str name;
     int64_t duration, shard_duration;
-    bool mixed; /* A field has several types in the source and the target combined. */
+    bool mixed; /* A field has several types across the edit's source and target measurements. */
 };
 
 struct tsm_edit_reader {
@@ -32,7 +32,7 @@ int tsm_edit_reader_bind(struct tsm_edit_reader *r, struct tsm_edit_command *c,
 int tsm_edit_query(struct tsm_edit_reader *r, struct tsm_str text, tsm_row_fn *take, void *ctx,
                    struct tsm_err *err);
 
-/* Some values of one field in one series. Later calls have later times. */
+/* This struct passes a batch of one field's values in one series. Batches arrive in time order. */
 struct tsm_edit_values {
     struct tsm_str field;
     const int64_t *times;
@@ -53,8 +53,9 @@ struct tsm_edit_scan {
 int tsm_edit_scan(struct tsm_edit_reader *r, struct tsm_copier_part part,
                   const struct tsm_edit_scan *scan, struct tsm_err *err);
 
-/* tsm_edit_match() calls take() with the stored values of the columns that wanted() selects, and
- * maybe of others. It sets `stored` in their series. The part needs no condition. */
+/* tsm_edit_match() reads what the database now stores for `chunk`, a batch of points being edited.
+ * It calls take() with the values of each column (one field of one series) that wanted() selects,
+ * and maybe of others, and counts them in each series' `stored`. It builds its own tag filter. */
 struct tsm_edit_match {
     struct tsm_edit_chunk *chunk;
     bool (*wanted)(void *ctx, const struct tsm_edit_column *k);
@@ -66,7 +67,7 @@ int tsm_edit_match(struct tsm_edit_reader *r, struct tsm_copier_part part,
 
 /* Numbers of values by field and type. A zeroed struct is empty. */
 struct tsm_edit_tally {
-    struct tsm_name_set types; /* the field names, each with its type as the kind */
+    struct tsm_name_set types; /* the distinct (field name, type) pairs that were counted */
     uint64_t *counts;
     size_t cap;
     struct tsm_arena arena;

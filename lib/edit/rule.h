@@ -1,5 +1,5 @@
-/* edit/rule.h: makes the new values of a chunk from its old ones. It looks at nothing else, so a
- * saved chunk always gives the same result. */
+/* edit/rule.h: applies an edit command to a chunk (a batch of points) in memory. It does not read
+ * the database, so a chunk that is reloaded from the undo file always gives the same result. */
 #ifndef TSM_EDIT_RULE_H
 #define TSM_EDIT_RULE_H
 
@@ -13,9 +13,10 @@ struct tsm_edit_fault {
 
 struct tsm_edit_rule {
     const struct tsm_edit_command *command;
-    const struct tsm_name_set *types; /* the target's fields in the shard; the kind is the type */
-    struct tsm_edit_fault conflicts, invalid; /* running totals over all chunks */
-    uint64_t misfits; /* the running total of invalid results that another type could hold */
+    const struct tsm_name_set *types; /* the (field name, type) pairs at the edit's destination */
+    /* These count the edit's values so far that collide with others or get no valid result. */
+    struct tsm_edit_fault conflicts, invalid;
+    uint64_t misfits; /* the number of computed values so far that do not fit their field's type */
     uint64_t values;  /* the running total of changed values */
 };
 
@@ -25,7 +26,7 @@ int tsm_edit_derive(struct tsm_edit_rule *r, struct tsm_edit_chunk *c, struct ts
 /* Resolves conflicts between the derived values and the target's existing values. */
 void tsm_edit_resolve(struct tsm_edit_rule *r, struct tsm_edit_chunk *c);
 
-/* Returns a field's type, which `types` stores as the kind of its name, or TSM_NONE if absent. */
+/* Looks up a field in a set of (name, type) pairs. Returns its type, or TSM_NONE if absent. */
 enum tsm_type tsm_edit_type_in(const struct tsm_name_set *types, struct tsm_str field);
 
 #endif

@@ -2,7 +2,7 @@
  * edit/store.h: one database as an edit sees it, in a directory or on a server.
  *
  * An edit starts a watch, reads, and then writes and removes. These fail if somebody else has
- * changed the same series and times in between. So a span holds exactly the values that were read.
+ * changed the same series and times in between. So a removal hits only the values that were read.
  * One thread at a time uses a store, and a sink does not call it.
  */
 #ifndef TSM_EDIT_STORE_H
@@ -15,8 +15,9 @@
 #include "query/change/removal.h"
 #include "query/context/options.h"
 
-/* This error means that the watch is lost, or that another client may have changed the same points
- * since watch(). The request may be partly executed. Watch and read again. */
+/* This error means that another client may have changed the edited points since watch(), or that
+ * the tracking of such changes was lost. The request may be partly executed. Watch and read
+ * again. */
 enum { TSM_EDIT_DISTURBED = TSM_ELAST - 1 };
 
 struct tsm_edit_store {
@@ -24,17 +25,17 @@ struct tsm_edit_store {
     /* Runs read-only statements, which see all acknowledged writes with their exact types. A failed
      * statement or an incomplete shard is an error. */
     int (*ask)(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm_err *err);
-    /* Ends the last watch, and starts one on these measurements (unescaped) in all policies.
-     * write() and remove() need a watch. A directory stays locked until close(). Returns TSM_EQUERY
-     * if another edit claims one of the measurements, or has done so since the last watch, or if a
-     * check finds no canary. */
+    /* Starts detecting other clients' changes to these measurements (unescaped) in all policies,
+     * replacing the previous watch. write() and remove() require it. A directory stays locked until
+     * close(). Returns TSM_EQUERY if another edit has one of them locked, or had since the last
+     * call, or if `claim` asks to check for deletes and one may have happened. */
     int (*watch)(void *ctx, const struct tsm_str *measurements, size_t n,
                  struct tsm_edit_claim claim, struct tsm_err *err);
     /* Stores whole lines with times in nanoseconds durably. Subscribers do not get them. A rejected
      * point is an error, after which the others may be stored. */
     int (*write)(void *ctx, struct tsm_str rp, struct tsm_str lines, struct tsm_err *err);
-    /* Removes any number of spans durably. After an error some of them may be gone. A field that
-     * has no value left in a shard may get another type there. */
+    /* Durably deletes the values in the series and time ranges that r lists; after an error, maybe
+     * only some. A field that has no value left in a shard may get another type there. */
     int (*remove)(void *ctx, const struct tsm_removal *r, struct tsm_err *err);
     /* Frees the store. */
     void (*close)(void *ctx);

@@ -5,7 +5,7 @@
 #include "format/dense_index.h"
 
 size_t tsm_dense_kept_bytes(const struct tsm_dense_index *x); /* This call is thread-safe. */
-/* Frees all results of tsm_dense_series(). Nobody else may be using the index. */
+/* Frees the series keys that tsm_dense_series() has cached. Nobody else may be using the index. */
 void tsm_dense_forget_series(struct tsm_dense_index *x);
 
 #endif

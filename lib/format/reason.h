@@ -15,14 +15,15 @@ enum tsm_reason {
     TSM_REASON_NONE,
     TSM_REASON_NO_DATABASE,
     TSM_REASON_NO_POLICY,
-    TSM_REASON_EXPIRED,       /* Points are older than their retention policy allows. */
-    TSM_REASON_FOREIGN_INDEX, /* X-Tsm-Index comes from another group, or predates a recovery. */
-    TSM_REASON_NO_ADMIN,      /* Logins are required, and there is no administrator yet. */
-    TSM_REASON_REVOKED,       /* The credential of a node or proxy was revoked. */
-    TSM_REASON_NO_FIELDS,     /* A delete has a field in its condition. */
-    TSM_REASON_BAD_REQUEST,   /* Another node's query request cannot be decoded. */
-    TSM_REASON_TYPE_PENDING,  /* A field's type is not agreed yet; other writes may succeed. */
-    TSM_REASON_OTHER_GROUP,   /* The request is meant for another group (meta/addressee.h). */
+    TSM_REASON_EXPIRED, /* Points are older than their retention policy allows. */
+    /* The raft index in X-Tsm-Index is another group's, or predates a disaster recovery. */
+    TSM_REASON_FOREIGN_INDEX,
+    TSM_REASON_NO_ADMIN,     /* Logins are required, and there is no administrator yet. */
+    TSM_REASON_REVOKED,      /* The credential of a node or proxy was revoked. */
+    TSM_REASON_NO_FIELDS,    /* A delete has a field in its condition. */
+    TSM_REASON_BAD_REQUEST,  /* Another node's query request cannot be decoded. */
+    TSM_REASON_TYPE_PENDING, /* A field's type is not agreed yet; other writes may succeed. */
+    TSM_REASON_OTHER_GROUP,  /* The request is meant for another group (meta/addressee.h). */
     TSM_REASON_NO_ROUTE,
 };
 

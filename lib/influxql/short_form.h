@@ -24,7 +24,7 @@ const char *tsm_short_form_fault(const struct tsm_short_form *f);
 /* Returns the condition that f stands for. Overwrites each of f->values with its comparison. */
 struct tsm_expr *tsm_short_form_expand(struct tsm_arena *a, struct tsm_short_form *f);
 
-/* These return true if e is, or the query contains, a result of tsm_short_form_expand(). */
+/* These return true if e is, or the query contains, a condition expanded from IN or BETWEEN. */
 bool tsm_expr_is_short_form(const struct tsm_expr *e);
 bool tsm_ast_has_short_form(const struct tsm_ast *ast);
 /* Returns x if e is the expansion of `x [NOT] BETWEEN a AND b`, and NULL otherwise. */

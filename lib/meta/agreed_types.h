@@ -30,13 +30,15 @@ void tsm_type_spans_add(struct tsm_type_spans *l, struct tsm_type_span span, str
 bool tsm_type_spans_decode(struct tsm_type_spans *l, struct tsm_str table, struct tsm_arena *a);
 /* Sorts l, and returns it encoded as a table. */
 struct tsm_str tsm_type_spans_encode(struct tsm_type_spans *l, struct tsm_arena *a);
-/* Sorts the spans that shards have reported, and returns the map's table for them. A type extends
- * up to the field's next type, and the first also backwards. Times with two types get none. */
+/* Sorts and merges the field types that shards report, and returns them encoded for the cluster
+ * map. Each type's time range is extended up to the field's next type, and the first type's also
+ * into all the past. Times for which shards report different types get none. */
 struct tsm_str tsm_type_spans_agree(struct tsm_type_spans *shards, struct tsm_arena *a);
 
-/* Returns the type that the map's table has for the whole span `of`, or TSM_TYPE_FREE. */
+/* Returns the type that `table` gives of->field throughout of's time range, or TSM_TYPE_FREE. */
 uint8_t tsm_types_agreed(struct tsm_str table, const struct tsm_type_span *of);
-/* Returns a type in the table that conflicts with the span `of`, or TSM_TYPE_FREE. */
+/* Returns a type other than of->type that `table` gives the same field somewhere in of's time
+ * range, or TSM_TYPE_FREE if there is no such conflict. */
 uint8_t tsm_types_other(struct tsm_str table, const struct tsm_type_span *of);
 bool tsm_types_have_field(struct tsm_str table, const struct tsm_type_span *of);
 
@@ -46,8 +48,9 @@ bool tsm_types_are_mapped(const struct tsm_group_map *map, const struct tsm_plac
  * is based on an outdated map, and TSM_EQUERY if its types are malformed or too large. */
 int tsm_types_edit(struct tsm_meta *m, const struct tsm_map_edit *e, uint64_t index,
                    struct tsm_err *err);
-/* These clear the recorded types, for when groups may hold values that the map has not admitted.
- * The caller sets a fence. tsm_types_forget_all() returns true if any types were recorded. */
+/* These clear the cluster map's field types of one or all measurements, for when groups may hold
+ * values that were not checked against them. The caller must have requests routed by older maps
+ * refused. tsm_types_forget_all() returns true if any types were recorded. */
 void tsm_types_forget(struct tsm_placement *p);
 bool tsm_types_forget_all(struct tsm_meta *m);
 

@@ -11,7 +11,8 @@ void tsm_drops_note(struct tsm_meta *m, struct tsm_str database, struct tsm_str 
 /* Returns TSM_EMOVED if a group has yet to confirm a drop of this database or policy. */
 int tsm_drops_check(const struct tsm_meta *m, struct tsm_str database, struct tsm_str rp,
                     struct tsm_err *err);
-/* Clears the unconfirmed drops of the group e->group, if e->after is the index of its last drop. */
+/* Records that the replication group e->group has executed all its pending drops of databases and
+ * policies. Does nothing unless e->after is the raft index of the latest of these drops. */
 void tsm_drops_confirm(struct tsm_group_map *map, const struct tsm_map_edit *e);
 
 #endif

@@ -19,15 +19,17 @@ struct tsm_edit_request {
     const struct tsm_meta *meta; /* the catalog, at least as new as the request */
     const struct tsm_database *db;
     struct tsm_write_to to;
-    struct tsm_str token; /* identifies the watch that guards this step, or that a new watch ends */
-    uint64_t number;      /* counts writes and removals, from 1, since `token` was issued */
+    /* This token names the watch (the server's tracking of other clients' changes) that a write or
+     * removal is checked against, or that a new watch replaces. */
+    struct tsm_str token;
+    uint64_t number; /* the sequence number of this write or removal under its token, from 1 */
     struct tsm_str body;
     /* The members below hold the parsed request. `step` decides which of them are set. */
-    /* These measurements are to be watched. If there are none, no watch begins. */
+    /* The server is to detect other clients' changes to these measurements, if any are given. */
     struct tsm_str measurements[TSM_WATCH_MEASUREMENTS];
     size_t nmeasurements;
-    struct tsm_edit_claim claim; /* the operations that a watch blocks, from the URL */
-    struct tsm_edit_plan plan; /* the body of "prepare", whose response is a warning, not a token */
+    struct tsm_edit_claim claim; /* whether to block other edits and deletes; from the URL */
+    struct tsm_edit_plan plan;   /* the edit to check in step "prepare", which may warn */
     struct tsm_points points;
     struct tsm_removal removal;
     int64_t first, last; /* the earliest and latest time of all points or removed spans */

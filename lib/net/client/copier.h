@@ -19,8 +19,8 @@ struct tsm_copier {
     int64_t duration, shard_duration; /* the settings of the destination's policy, in nanoseconds */
     /* Data that cannot be read exactly is reported here and skipped; NULL makes it TSM_EQUERY. */
     const struct tsm_damage *damage;
-    /* `wants` and `only` filter tsm_copier_run(), unless NULL. wants() returns 1 for the fields of
-     * the measurements to copy, 0 for others, or an error. `only` has the condition and times. */
+    /* Unless NULL, wants() selects what tsm_copier_run() copies: it returns 1 for the fields of
+     * wanted measurements, 0 for others, or an error. `only`, if set, limits the tags and times. */
     int (*wants)(void *ctx, struct tsm_str measurement, struct tsm_str field, struct tsm_err *err);
     const struct tsm_copier_part *only;
     uint64_t points; /* the number of points copied so far */
@@ -29,7 +29,7 @@ struct tsm_copier {
 int tsm_copier_run(struct tsm_copier *c, struct tsm_str database, struct tsm_str rp,
                    struct tsm_err *err);
 
-/* ---- a part of a measurement, as typed rows. `ours` must be true, and `damage` NULL. --------- */
+/* These read part of a measurement as typed rows. They need a tsmkit server, and `damage` NULL. */
 
 struct tsm_copier_part {
     struct tsm_str database, rp, measurement;

@@ -43,14 +43,15 @@ struct tsm_collector {
     atomic_bool closing; /* the receiver is to end, and failed writes are not tried again */
     atomic_ullong datagrams, connections, nans;
     struct tsm_inlet inlet;
-    struct tsm_arena statements; /* owns the CREATE statements of `inlet` */
-    int64_t last;                /* the last arrival time that the writer has assigned */
+    struct tsm_arena statements; /* owns the statements that create the database and policy */
+    int64_t last;                /* the last arrival time given to points; the next must differ */
     pthread_mutex_t mutex;       /* guards the members below */
     struct tsm_collected waiting;
     struct tsm_trouble troubles[TSM_TROUBLE_KINDS];
 };
 
-/* Starts the writer. c is zeroed but for listener and opt. Release it after a failure, too. */
+/* Starts the thread that stores received points. c must be zeroed except for `listener` and `opt`.
+ * Release c after a failure, too. */
 int tsm_collector_start(struct tsm_collector *c, struct tsm_err *err);
 void tsm_collector_release(struct tsm_collector *c); /* both threads must have ended */
 

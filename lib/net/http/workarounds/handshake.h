@@ -26,7 +26,7 @@ TAILQ_HEAD(tsm_handshake_queue, tsm_handshake);
 struct tsm_handshakes {
     int epoll; /* readable when tsm_handshakes_wake() has work */
     int64_t timeout;
-    /* `all` is ordered by deadline; `awake` are not suspended. */
+    /* These list all unfinished TLS handshakes, by deadline, and those that are not suspended. */
     struct tsm_handshake_queue all, awake;
 };
 

@@ -12,23 +12,25 @@ struct MHD_Connection;
 /* The state with which one event loop detects broken connections. */
 struct tsm_hangups {
     int epoll;       /* readable when tsm_hangups_run() has work */
-    unsigned spare;  /* how many more broken sockets may be replaced by a socket pair */
+    unsigned spare;  /* how many more reset connections may be drained through a socket pair */
     unsigned rounds; /* the maximum number of epoll batches in one tsm_hangups_run() */
 };
 
-/* The state of one connection. If its socket breaks, a socket pair replaces the socket. */
+/* This struct tracks one connection. If the client resets it, a socket pair takes over its
+ * descriptor, feeds libmicrohttpd the unread requests, and discards the responses. */
 struct tsm_hangup {
     struct tsm_hangups *all;
     struct MHD_Connection *connection;
     int fd;           /* libmicrohttpd's descriptor */
     int broken, feed; /* the client's broken socket and our end of the socket pair, or -1 */
     size_t discarded; /* the bytes of the current response that were discarded */
-    bool delivered;   /* true once all of the client's bytes were sent to the socket pair */
+    bool delivered;   /* true once libmicrohttpd was sent all unread bytes of a reset socket */
     bool answering;
     atomic_bool happened;
 };
 
-/* Prepares for at most `connections`, or returns false with errno. Release `all` in both cases. */
+/* Sets up the detection of resets for up to `connections` connections. Returns false and sets errno
+ * on failure. Release `all` in both cases. */
 bool tsm_hangups_init(struct tsm_hangups *all, unsigned connections);
 void tsm_hangups_release(struct tsm_hangups *all);
 /* Handles pending socket events before libmicrohttpd does. Call it right before each MHD_run(). */
