@@ -6,10 +6,11 @@
 #include "cli/options.h"
 #include "csv/known.h"
 
-/* Appends the requested rows. Returns TSM_ENOTFOUND if the database or policy does not exist. */
+/* Queries the database for the requested measurement and time range, and appends the result to
+ * `rows`. Returns TSM_ENOTFOUND if the database or retention policy does not exist. */
 int tsm_stored_rows(struct tsm_asker *a, const struct tsm_csv_request *request,
                     struct tsm_points *rows, struct tsm_err *err);
-/* Sets `out` to the options that lead another tool to the same rows. They have no password. */
+/* Sets `out` to command-line options that select the same database, without any password. */
 void tsm_stored_location(const struct tsm_asker *a, const struct tsm_common *common,
                          struct tsm_buf *out);
 

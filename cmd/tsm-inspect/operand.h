@@ -11,27 +11,28 @@ struct tsm_operand {
     struct tsm_client *client;
     struct tsm_temp_dir copy;
     struct tsm_cluster_backup cluster;
-    struct tsm_manifest folder;     /* the last folder's manifest; only its catalog is used */
+    struct tsm_manifest folder;     /* holds the catalog of the directory that was opened last */
     const struct tsm_meta *catalog; /* NULL if the operand has no readable catalog */
-    bool may_be_empty;              /* input: -b and -p need not match any shard */
+    bool may_be_empty;              /* input: --database and --rp need not match any shard */
     bool only_served;               /* input: a shard that the catalog lacks counts as empty */
-    /* input: a server must catch up first, and one group's directory of a cluster is refused */
+    /* The caller sets this to require up-to-date, complete data: a server must first catch up with
+     * its raft group, and a data directory that has only a part of a cluster's data is refused. */
     bool current;
 };
 
-/* Adds the operand's shards to s. They can be opened
- * until tsm_operand_close(), which is also needed after an error. */
+/* Opens the path or URL `text`, and adds its shards to the list s. They can be read until
+ * tsm_operand_close(), which is also needed after an error. */
 int tsm_operand_open(struct tsm_inspect *in, const char *text, struct tsm_operand *o,
                      struct tsm_sources *s, struct tsm_err *err);
 void tsm_operand_close(struct tsm_operand *o);
-/* Returns TSM_EUSAGE if the shards are of several policies, unless in->header or in->influx is set.
- * Records which names of --where are tags in the shards. Call it before any output. */
+/* Returns TSM_EUSAGE if the shards are of several retention policies, unless the output names them
+ * (in->header or in->influx). Records which names in --where are tags. Call before any output. */
 int tsm_operand_check(struct tsm_inspect *in, const struct tsm_sources *s, struct tsm_err *err);
 /* Opens a shard with only the selected keys. The caller closes it, also after an error. */
 int tsm_operand_shard(struct tsm_inspect *in, const struct tsm_shard_source *s,
                       const struct tsm_damage *damage, struct tsm_shard **shard,
                       struct tsm_err *err);
-/* Returns the error for options that select no point, and discards the buffered header. */
+/* Returns TSM_ENOTFOUND, saying that no point matches the options. Discards buffered output. */
 int tsm_operand_no_match(struct tsm_inspect *in, struct tsm_err *err);
 
 #endif

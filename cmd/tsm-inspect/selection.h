@@ -11,22 +11,23 @@ struct tsm_selection {
     bool strong;                     /* a server must first catch up with its group */
     struct tsm_regex *pattern;       /* the compiled `measurement`, or NULL for a plain name */
     struct tsm_ast *tree;
-    struct tsm_expr *tags;    /* the condition without its times, or NULL */
+    struct tsm_expr *tags;    /* the parsed --where without its time range, or NULL */
     struct tsm_buf condition; /* `tags` as InfluxQL text, for servers */
-    /* `names` has the condition's names without ::tag; `found` has the ones seen as tag keys. */
+    /* `names` has the identifiers in --where that lack ::tag; `found` has those seen as tags. */
     struct tsm_name_set names, found;
 };
 
-/* Parses s->measurement and s->where, and narrows s's time range. Release s even on an error. */
+/* Parses --measurement and --where, which may narrow the time range. Release s even on error. */
 int tsm_selection_parse(struct tsm_selection *s, struct tsm_err *err);
 void tsm_selection_release(struct tsm_selection *s);
 /* Returns 1 if the measurement is selected, else 0; TSM_EUSAGE if --where names this field. */
 int tsm_selection_wants(const struct tsm_selection *s, struct tsm_str measurement,
                         struct tsm_str field, struct tsm_err *err);
 void tsm_selection_note_tag(struct tsm_selection *s, struct tsm_str key);
-/* Hides the keys that s rejects or that another group owns, and records tags in s->found. */
+/* Hides the shard's series that fail --measurement or --where, or that another raft group of the
+ * cluster owns. Records in s which identifiers of --where were seen as tag keys. */
 int tsm_selection_apply(struct tsm_selection *s, struct tsm_shard *shard, struct tsm_err *err);
-/* Returns TSM_ENOTFOUND if a name in the condition was never seen as a tag key. */
+/* Returns TSM_ENOTFOUND if --where has a name, without ::tag, that no series seen has as a tag. */
 int tsm_selection_check_tags(const struct tsm_selection *s, struct tsm_err *err);
 
 #endif

@@ -7,10 +7,10 @@
 struct tsm_insert {
     struct tsm_str database, rp; /* they must exist; an empty rp is the default policy */
     struct tsm_str line;         /* line protocol */
-    int64_t unit;                /* of the timestamp, from tsm_precision_unit(); not 0 */
+    int64_t unit;                /* nanoseconds per unit of the line's timestamp; not 0 */
 };
 
-/* The point is durable after TSM_OK. A rejected point is an error. */
+/* Writes the point of an INSERT, which is durable after TSM_OK. A rejected point is an error. */
 int tsm_insert_run(struct tsm_asker *a, const struct tsm_insert *in, struct tsm_err *err);
 
 #endif

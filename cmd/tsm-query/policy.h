@@ -7,8 +7,8 @@
 
 #include "cli/asker.h"
 
-/* Adds the policy a->options.rp, if set, to the sources of DELETE and DROP FIELD that name none. If
- * the query changes, *text then points into the buffer `room`. */
+/* Rewrites DELETE and DROP FIELD in the query *text, so that measurements without a retention
+ * policy get the one that the user chose, if any. A changed *text points into the buffer `room`. */
 int tsm_policy_limit(const struct tsm_asker *a, struct tsm_str *text, struct tsm_buf *room,
                      struct tsm_err *err);
 

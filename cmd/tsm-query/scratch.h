@@ -19,19 +19,19 @@ struct tsm_temp_engine {
     struct tsm_temp_dir temp;
     struct tsm_engine *engine;
     struct tsm_backend backend;
-    struct tsm_str database, rp; /* for points whose file names no others */
+    struct tsm_str database, rp; /* the defaults for input that names no database or policy */
 };
 
 /* Opens the engine with the memory (at least 32M), jobs, database and policy of `query`, and makes
  * it the backend of `query`. Call this before starting any thread. */
 int tsm_temp_engine_open(struct tsm_temp_engine *s, struct tsm_query_options *query,
                          struct tsm_err *err);
-/* Returns a target for a load that has neither a checkpoint nor a progress report. */
+/* Returns callbacks by which the file loader writes to s, without saving or reporting progress. */
 struct tsm_load_target tsm_load_into_scratch(struct tsm_temp_engine *s);
-/* Ends the load, and lowers the memory limit of `query` if the points stay in memory. */
+/* Readies the loaded engine for queries. Halves query->memory if the points stay in memory. */
 int tsm_temp_engine_finish(struct tsm_temp_engine *s, struct tsm_query_options *query,
                            struct tsm_err *err);
-/* Call this also after an error. A zeroed struct is allowed. */
+/* Closes the engine and deletes its directory. Call it also after an error; s may be zeroed. */
 void tsm_temp_engine_close(struct tsm_temp_engine *s);
 
 #endif

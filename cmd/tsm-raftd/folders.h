@@ -7,7 +7,7 @@
 
 struct folders {
     const char *given[TSM_HOME_PARTS]; /* the options' paths; NULL or empty means below dir */
-    const char *dir;                   /* the value of -d */
+    const char *dir;                   /* the data directory, as given by -d */
     bool dir_is_default;
 
     /* These are the resolved paths of the data directory, the three folders and meta's parent. */
@@ -17,7 +17,8 @@ struct folders {
 };
 
 bool folders_are_given(const struct folders *f);
-/* Sets f->home and f->paths, and writes nothing. Returns TSM_EUSAGE for an unusable layout. */
+/* Resolves the paths of the data directory and its meta, data and wal folders into f, without
+ * writing to disk. Returns TSM_EUSAGE for an unusable layout. */
 int folders_choose(struct folders *f, struct tsm_err *err);
 /* Creates the folders, the data directory's links to them, and a file in each that points back.
  * Locks on these files keep other daemons out until folders_release(). */

@@ -12,7 +12,7 @@ struct listener_options {
     uint64_t max_connections;
 };
 
-/* Fills out->listeners. Returns an error message, or NULL. All results are in the arena. */
+/* Parses the UDP and Graphite options into `out`, allocating in a. Returns an error or NULL. */
 const char *listener_options_read(const struct listener_options *udp,
                                   const struct listener_options *graphite, struct tsm_arena *a,
                                   struct tsm_listeners_options *out);

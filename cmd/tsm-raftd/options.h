@@ -32,7 +32,8 @@ struct values {
 extern struct values opt;
 extern const struct tsm_program program;
 
-/* Fills opt, or exits with a usage error. Returns true if memory defaults were lowered to fit. */
+/* Parses the options into the global `opt`, or exits with a usage error. Returns true if the
+ * default memory limits were lowered to fit the machine. */
 bool options_read(int argc, char **argv);
 
 /* Returns true if the option was set by an argument, the environment or a configuration file. */
@@ -43,11 +44,12 @@ uint64_t options_base_memory(void);
 /* Prints the options as YAML, for --print-config. Returns the exit status. */
 int options_print(const struct folders *chosen);
 
-/* Returns the setup for reloads on SIGHUP. The caller sets `take`, `certificate` and `ctx`. */
+/* Returns the state needed to reload the options on SIGHUP. The caller adds the callback that
+ * applies new values (`take`, `ctx`) and the TLS certificate to watch. */
 struct tsm_running options_for_reload(int argc, char **argv);
 
 struct folders options_folders(void);
-/* Replaces the value of -d by dir, now and at each reload. */
+/* Overrides the data directory (option -d) with dir, now and at each reload of the options. */
 void options_use_dir(const char *dir);
 
 bool serves_tcp(void);

@@ -5,8 +5,8 @@
 #include "cli/options.h"
 #include "cluster/data_node.h"
 
-/* Calls tsm_data_node_open(), and waits up to 10 seconds if a tool has locked the directory.
- * Returns TSM_OK with *node NULL if SIGTERM or SIGINT has ended the wait. */
+/* Opens the node's data directory, and waits up to 10 seconds if a tool has locked it. Returns
+ * TSM_OK with *node NULL if SIGTERM or SIGINT has ended the wait. */
 int start_node(const struct tsm_program *p, const struct tsm_data_node_options *o,
                struct tsm_data_node **node, struct tsm_err *err);
 

@@ -10,14 +10,14 @@
 #include "backup/keep.h"
 #include "backup/manifest.h"
 
-/* The caller sets the fields up to ctx, and zeroes the others. */
+/* A run that adds a dated backup to a folder. The caller sets the fields up to ctx, others 0. */
 struct tsm_generations {
     const struct tsm_fs *fs;
     const char *dir;
     bool dry_run;
     void (*warn)(void *ctx, const char *message);
-    /* This callback releases the pool objects that a backup folder pins, before its removal.
-     * `successor` is the same raft group's new backup, or NULL if none is committed yet. */
+    /* Before the backup `folder` is removed, this callback releases its hold on files in object
+     * storage. `successor` is the same raft group's new backup, or NULL until one is committed. */
     void (*unpin)(void *ctx, const char *folder, const char *successor);
     void *ctx;
 
@@ -35,14 +35,14 @@ struct tsm_generations {
 int tsm_generations_begin(struct tsm_generations *g, struct tsm_err *err);
 /* Renames the finished backup in g->work to its dated name, and adds it to g->history. */
 int tsm_generations_commit(struct tsm_generations *g, struct tsm_err *err);
-/* Removes a generation. Returns TSM_ELOCKED if a program is reading it. */
+/* Deletes the dated backup `name`. Returns TSM_ELOCKED if a program is reading it. */
 int tsm_generations_remove(struct tsm_generations *g, const char *name, struct tsm_err *err);
 /* Discards uncommitted work and releases g. It is also needed after an error. */
 void tsm_generations_end(struct tsm_generations *g);
 
-/* Returns TSM_EEXISTS if dir is a folder of generations. The message names the newest one. */
+/* Returns TSM_EEXISTS if dir is a folder of dated backups. The message names the newest one. */
 int tsm_generations_refuse(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
-/* Returns TSM_EEXISTS if a plain backup to dir would mix with generations, or overwrite one. */
+/* Returns TSM_EEXISTS if an undated backup to dir would mix with dated ones, or overwrite one. */
 int tsm_generations_refuse_plain(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 
 #endif

@@ -19,7 +19,7 @@ struct tsm_generation {
     bool complete, kept;
 };
 
-/* A zeroed struct is empty. The caller frees `items`. */
+/* A list of dated backups. A zeroed struct is empty. The caller frees `items`. */
 struct tsm_history {
     struct tsm_generation *items; /* The latest time comes first. */
     size_t n, cap;

@@ -16,8 +16,9 @@
  * that the catalog needs. Returns TSM_ELIMIT, naming the obstacle, if not. */
 int tsm_nested_check_fit(const struct tsm_fs *fs, const char *folder, const struct tsm_meta *meta,
                          struct tsm_err *err);
-/* Runs tsm_nested_check_fit() before a restore to DIR, which need not exist. Only a killed process
- * leaves test files behind, in DIR/WORK, so the restore must tolerate that folder. */
+/* Returns TSM_ELIMIT if the file system of the restore target DIR (which need not exist) refuses
+ * the names or the symbolic link that the catalog needs. Only a killed process leaves test files
+ * behind, in DIR/WORK, so the restore must tolerate that folder. */
 int tsm_nested_check_restore(const struct tsm_fs *fs, const char *dir, const char *work,
                              const struct tsm_meta *meta, struct tsm_err *err);
 /* Returns true if the backup DIR has its data in DIR/content. While an update of the backup is

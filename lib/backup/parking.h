@@ -15,7 +15,7 @@
 
 enum { TSM_FD_PARKED = INT_MAX }; /* stands for a descriptor closed until it is needed */
 
-/* The hard links that keep a backup's parked files. A zeroed struct makes no links. */
+/* The hard links that preserve files which a backup closed early. If zeroed, it makes no links. */
 struct tsm_parking {
     const char *dir;    /* the data directory */
     const char *folder; /* the folder that holds the links, or NULL */

@@ -16,7 +16,7 @@
 struct tsm_renewal {
     const struct tsm_manifest *before; /* the earlier backup's manifest, or NULL */
     const char *folder;                /* the earlier backup's folder; NULL for a pool */
-    bool references;                   /* true to back up only the tails of evicted files */
+    bool references;                   /* true to omit the data blocks that are in object storage */
     /* Returns true if the earlier backup still has f, a file that `before` lists. */
     bool (*has)(void *ctx, const struct tsm_backup_file *f);
     void (*say)(void *ctx, const char *message); /* logs one message for each damaged file */

@@ -8,10 +8,11 @@
 /* Returns the first instant whose local time is `local` or later, both in ns since 1970. */
 int64_t tsm_local_first(const struct tsm_zone *zone, __int128 local);
 
-/* As tsm_parse_time_in(), but a local midnight is the first instant of its day. */
+/* Parses a time, which is local to `zone` unless it has an offset. Local midnight means the first
+ * instant of that day, even if clocks skip or repeat it. Returns false for invalid text. */
 bool tsm_local_parse(const struct tsm_zone *zone, struct tsm_str text, int64_t *t);
 
-/* Returns true if intervals of this length are whole days in a zone: see tsm_local_days(). */
+/* Returns true if a zone is given and `length` (in ns) is a positive whole number of days. */
 static inline bool tsm_is_local_days(const struct tsm_zone *zone, int64_t length)
 {
     return zone && length > 0 && length % TSM_DAY == 0;

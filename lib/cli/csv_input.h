@@ -1,4 +1,4 @@
-/* cli/csv_input.h: what a load of CSV is told: by the options, and by the database. */
+/* cli/csv_input.h: configures a CSV load from the command line and the database's schema. */
 #ifndef TSM_CLI_CSV_INPUT_H
 #define TSM_CLI_CSV_INPUT_H
 
@@ -6,7 +6,7 @@
 #include "cli/options.h"
 #include "store/engine/load.h"
 
-/* As they were given; NULL: not at all. */
+/* The unparsed values of the command-line options for input files; NULL if not given. */
 struct tsm_csv_arguments {
     const char *format, *precision;
     const char *measurement, *measurement_column, *tags, *duplicates, *fields, *types, *time,
@@ -16,7 +16,8 @@ struct tsm_csv_arguments {
     struct tsm_csv_zones *zones; /* owns the rules of time_zone until the program ends */
 };
 
-/* The rows for these options. Each program chooses the names of the first two. */
+/* Expands to the option table's entries for input files, which store their values in *a. Each
+ * program chooses the names of the options for the format and for the timestamp precision. */
 /* clang-format off */
 #define TSM_OPT_INPUT(a, letter, format_name, precision_name) \
     {letter, format_name, TSM_OPT_CHOICE, "NAME", \
@@ -97,13 +98,13 @@ struct tsm_csv_arguments {
      &(a)->line_end}
 /* clang-format on */
 
-/* Sets the format, the unit and csv_options of `load`, or ends the program. The caller has set the
- * paths and the database. */
+/* Validates the input options in a, and sets the format, timestamp unit and CSV settings of `load`,
+ * which must already have its paths and database. Exits with a usage error for a bad option. */
 void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_arguments *a,
                              struct tsm_load_options *load);
 
-/* Adds the fields of a measurement to `known`, and its tags if they are wanted. Empty: of all
- * measurements. TSM_ENOTFOUND: there is no such database or policy yet. */
+/* Queries the field names and types of a measurement (of all, if it is empty), and with `tags` its
+ * tag keys, and adds them to `known`. Returns TSM_ENOTFOUND for a missing database or policy. */
 int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, bool tags,
                      struct tsm_csv_known *known, struct tsm_err *err);
 

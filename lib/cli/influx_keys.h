@@ -39,8 +39,8 @@ struct tsm_influx_key {
     enum tsm_influx_use use;
     enum tsm_influx_type type;
     const char *initial; /* influxd's default, in the syntax of an environment variable */
-    const char *option;  /* the matching option of tsm-raftd (for TUNES the nearest), or NULL */
-    const char *advice;  /* the message for a key of the kind WARNS or STOPS */
+    const char *option;  /* the equivalent tsm-raftd option (the nearest, if ignored), or NULL */
+    const char *advice;  /* the message if the key causes a warning or prevents the start */
 };
 
 struct tsm_influx_section {

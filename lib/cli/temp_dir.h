@@ -8,7 +8,7 @@
 struct tsm_temp_dir {
     char *dir;
     int guard; /* closing this pipe makes a child process remove the directory */
-    pid_t pid; /* of that process; 0: none */
+    pid_t pid; /* the child process that removes the directory, or 0 */
 };
 
 /* Creates a private directory below TMPDIR, or else /var/tmp, whose name begins with `prefix`.

@@ -18,7 +18,7 @@ uint64_t tsm_flush_log_bytes(uint64_t overhead, uint64_t level);
 /* Returns how many flush intervals the memtable may wait, if the user has not set the interval. */
 unsigned tsm_flush_intervals(struct tsm_memtable_shape shape);
 
-/* Returns the smallest memory size that a member reports, at least `least`; 0 without reports. */
+/* Returns the smallest memory size that any member reports, raised to `least`; 0 if none does. */
 uint64_t tsm_flush_memory(const struct tsm_raft_group_member *members, size_t n, uint64_t least);
 
 #endif

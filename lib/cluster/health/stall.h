@@ -7,13 +7,13 @@
 /* Fills in err, for /health, if some storage work keeps failing. Any thread may call this. */
 void tsm_node_find_stall(struct tsm_data_node *n, struct tsm_err *err);
 
-/* The state between calls of tsm_node_sweep(), initially zeroed. Times are monotonic. */
+/* The schedule for deleting leftovers of dropped shards, initially zeroed. Times are monotonic. */
 struct tsm_sweeping {
     int64_t next, next_full;
-    int64_t waits_since; /* the time since when sweeps have been incomplete, or 0 */
+    int64_t waits_since; /* the time since when leftovers of dropped shards resist removal, or 0 */
 };
-/* Removes what open files have left of dropped shards. Call it periodically: it works hourly, and
- * after a removal every 5 seconds until nothing is left. */
+/* Deletes leftovers of dropped shards, which remained because files were still open. Call it
+ * periodically: it works hourly, and after a drop every 5 seconds until nothing is left. */
 void tsm_node_sweep(struct tsm_data_node *n, struct tsm_sweeping *s, int64_t now);
 
 #endif

@@ -20,7 +20,8 @@
 struct tsm_files;
 
 struct tsm_files *tsm_files_new(struct tsm_data_node *n);
-int tsm_files_start(struct tsm_files *f, struct tsm_err *err); /* Starts the background thread. */
+/* Starts the background thread that checks and repairs the node's files. */
+int tsm_files_start(struct tsm_files *f, struct tsm_err *err);
 /* Both tsm_files_stop() and tsm_files_free() accept NULL. */
 void tsm_files_stop(struct tsm_files *f);
 void tsm_files_free(struct tsm_files *f);
@@ -38,9 +39,10 @@ int tsm_files_restore(struct tsm_files *f, const struct tsm_snapshot *s, bool ow
 
 /* Starts replicating the shards' file lists, once the group reaches TSM_LEVEL_INVENTORY. */
 int tsm_files_begin(struct tsm_files *f, struct tsm_err *err);
-/* Records a `flush` log entry. `mark` is tsm_engine_mark() after the last point of that flush. */
+/* Records the `flush` raft log entry at `index`. `mark` is the storage engine's write position at
+ * that entry, and `body` has the ids of the shards for which a member requests a new file list. */
 void tsm_files_flushed(struct tsm_files *f, uint64_t index, uint64_t mark, struct tsm_str body);
-/* Applies a `files` log entry. Returns TSM_EQUERY if the entry is malformed. */
+/* Applies a raft log entry with new file lists of shards. Returns TSM_EQUERY if malformed. */
 int tsm_files_agree(struct tsm_files *f, uint64_t index, struct tsm_str body, struct tsm_err *err);
 /* Prepares for replacing all files: forgets their state, and sets aside those that no inventory
  * lists. Work on files is blocked until tsm_files_resume(), which must follow even an error. */
@@ -78,20 +80,19 @@ int tsm_files_check_usable(struct tsm_files *f, uint64_t shard, struct tsm_err *
 /* Checks the disk, and returns TSM_EBUSY if the shard lacks files, even on a node without peers. */
 int tsm_files_check_complete(struct tsm_files *f, struct tsm_str db, struct tsm_str rp,
                              uint64_t shard, struct tsm_err *err);
-/* Returns TSM_EBUSY if damage hides the field types of a shard of these points, as this member
- * could acknowledge a point that the others reject. Without an intact peer the write is
- * admitted. */
+/* Returns TSM_EBUSY if a point goes to a shard whose field types are unreadable here, as this node
+ * could acknowledge a point that others reject. Without an intact peer the write is allowed. */
 int tsm_files_admit_write(struct tsm_files *f, struct tsm_str db, struct tsm_str rp,
                           const struct tsm_points *points, struct tsm_err *err);
 /* Returns true if a backup has to wait for the repair of a shard. */
 bool tsm_files_has_damage(struct tsm_files *f);
 /* Returns true if a member that requests a copy of all files must wait, as a file is damaged. */
 bool tsm_files_withhold(struct tsm_files *f);
-/* Returns false if a file list that the group has agreed on may still undo changes to this member's
- * files. Damaged shards are ignored, unless their inventory is lost. */
+/* Returns true if local file changes are safe from being undone, as each shard's files derive from
+ * the raft group's latest file list. Damaged shards are ignored, unless their inventory is lost. */
 bool tsm_files_follow_lists(struct tsm_files *f);
-/* Waits until the group cannot undo the leader's file changes, and a majority has the same evicted
- * files, so that no member of it needs other pool objects. Returns TSM_EBUSY after 5 seconds. */
+/* Waits until the raft group cannot undo the leader's file changes, and a majority refers to the
+ * same files in object storage, and so needs no others. Returns TSM_EBUSY after 5 seconds. */
 int tsm_files_wait_for_majority(struct tsm_files *f, struct tsm_err *err);
 /* Handles another member's request about files. Returns false if no response was sent. */
 bool tsm_files_answer(struct tsm_files *f, struct tsm_str question, struct tsm_raft_answer *answer);

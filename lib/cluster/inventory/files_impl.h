@@ -25,7 +25,7 @@
 enum { TSM_FILES_CUTS = 1024 /* the number of recent flushes that a node remembers */ };
 
 /* The reasons for which the leader replaces the group's file list of a shard. */
-#define TSM_REASON_EDIT "edit"     /* The leader has changed the files of the last list. */
+#define TSM_REASON_EDIT "edit"     /* A new file list records the leader's own changes. */
 #define TSM_REASON_CHOICE "choice" /* The leader has chosen the best files of any member. */
 #define TSM_REASON_LOSS "loss"     /* An operator has accepted a loss of points. */
 
@@ -41,17 +41,17 @@ struct tsm_files_points {
 
 /* How the local files relate to the group's file list. Change it with tsm_files_set_match(). */
 enum tsm_files_match {
-    TSM_MATCH_PENDING, /* The files must be reconciled with the list, if there is one. */
-    TSM_MATCH_DONE,    /* The files need no reconciling. */
-    TSM_MATCH_DOUBTED, /* This member requests a new list, until one arrives. */
+    TSM_MATCH_PENDING, /* The files must be made to match the group's file list, if any. */
+    TSM_MATCH_DONE,    /* The files need no further comparison with the group's file list. */
+    TSM_MATCH_DOUBTED, /* The files may have diverged; a new file list is being requested. */
 };
 
-/* What the background thread has to check. Change it with tsm_files_set_probe(). */
+/* The pending damage check of a shard's files. Change it with tsm_files_set_probe(). */
 enum tsm_files_probe {
     TSM_FILES_PROBE_IDLE,
-    TSM_FILES_PROBE_DUE,         /* The next pass compares the folder with the local inventory. */
-    TSM_FILES_PROBE_SUSPECT_DUE, /* The next pass checks the folder, and reads all files in full. */
-    TSM_FILES_PROBE_SUSPECT,     /* A full read is requested; the current pass has yet to do it. */
+    TSM_FILES_PROBE_DUE,         /* The shard's folder is to be compared with its inventory. */
+    TSM_FILES_PROBE_SUSPECT_DUE, /* The folder is to be checked, and all files read for damage. */
+    TSM_FILES_PROBE_SUSPECT,     /* The running damage check has yet to read all files in full. */
 };
 
 /* Whether a shard's inventory on this node is reliable, or was lost or rolled back. */
@@ -63,23 +63,27 @@ struct tsm_files_item {
     char *db, *rp, *folder;
 
     /* The group's agreed file list for the shard, guarded by tsm_files.mutex: */
-    uint64_t edit;         /* the list's log index; 0 if the group's inventory has no list yet */
-    uint64_t hash;         /* tsm_files_hash() of the list, or 0 if unknown */
-    struct tsm_buf agreed; /* the encoded list; empty if its entry precedes the snapshot */
-    uint64_t cut;          /* the log index of the flush whose result the list describes */
-    bool wanted;           /* true if some member has requested a new file list */
+    uint64_t edit; /* the raft log index of the shard's agreed file list; 0 if none */
+    uint64_t hash; /* the hash of the shard's agreed file list, or 0 if unknown */
+    /* The shard's agreed file list, encoded; empty if its log entry precedes the raft snapshot. */
+    struct tsm_buf agreed;
+    uint64_t cut; /* the log index of the flush as of which the agreed file list holds */
+    bool wanted;  /* true if some member has requested a new file list */
 
     /* The state of this member's local files, guarded by tsm_files.mutex: */
     enum tsm_files_match match;
     enum tsm_files_probe probe;
     enum tsm_files_journal journal;
-    uint64_t own;         /* the hash of the local file list when it was last offered */
-    uint64_t base;        /* the log index of the last agreed list that the local files matched */
-    uint64_t unsure;      /* Entries up to this index may have had a different effect here; or 0. */
+    /* The hash of the local file list when it was last a candidate for the group's list, or 0. */
+    uint64_t own;
+    uint64_t base; /* the log index of the last agreed list that the local files matched */
+    /* Raft log entries up to this index may have had another effect on this copy of the shard than
+     * on other members, for example because it was damaged. 0 means that there is no such doubt. */
+    uint64_t unsure;
     uint64_t id, version; /* the local inventory's last fsynced state; id 0 matches any id */
-    bool typed;           /* true once a write was admitted while the field types were readable */
+    bool typed;           /* true once a write has found the shard's field types readable */
     char *cause;          /* the description of the first damage, or NULL */
-    bool in_tail;         /* true if that damage is in the tail of an evicted file */
+    bool in_tail;         /* true if the damage is in the local part of a file in object storage */
     size_t damaged;       /* the number of damaged files */
     int64_t damaged_since, tried_at; /* monotonic times of detection and of the last repair try */
 
@@ -88,9 +92,11 @@ struct tsm_files_item {
     char *finding;            /* the error message for the first corrupt file */
     int64_t say_at, read_at;  /* earliest monotonic times of the next warning and full read */
     int64_t pool_at;          /* the earliest monotonic time of the next fetch from the pool */
-    int64_t polled_since;     /* monotonic start of the leader's wait for better offers, or 0 */
-    unsigned failures;        /* consecutive failures to read the local inventory */
-    uint64_t counted;         /* the hash of the file list for which `points` was computed */
+    /* The monotonic time at which the leader began to wait for members that may yet report a more
+     * reliable file list of the shard; 0 if it is not waiting. */
+    int64_t polled_since;
+    unsigned failures; /* consecutive failures to read the local inventory */
+    uint64_t counted;  /* the hash of the file list whose points were last counted */
     struct tsm_files_points points;
 
     /* The time of the last check for overwritten files, or 0. Files modified later are suspect. */
@@ -99,37 +105,39 @@ struct tsm_files_item {
 
 struct tsm_files {
     struct tsm_data_node *node;
-    atomic_bool replicated; /* the cached result of tsm_inventory_is_replicated() */
+    atomic_bool replicated; /* true if the data directory is marked as having raft peers */
     atomic_ullong healed;
     pthread_mutex_t work;  /* the lock held while files are checked or changed */
     pthread_mutex_t mutex; /* the lock for the members below; taken after `work` */
     pthread_cond_t changed;
     struct tsm_job thread;
     bool closing, woken;
-    bool look;                     /* true if the leader may have new file lists to propose */
-    bool urgent;                   /* true if new file lists must be requested without delay */
-    uint64_t old_shards;           /* shards up to this id are older than the group's inventory */
-    uint64_t epoch;                /* rises when `id` and `version` of any item are forgotten */
+    bool look;           /* true if the leader may have new file lists to propose */
+    bool urgent;         /* true if new file lists must be requested without delay */
+    uint64_t old_shards; /* shards up to this id predate the replication of file lists */
+    /* Rises when any shard's remembered inventory version is reset, so that a thread which read an
+     * inventory without the lock can tell that its result is stale. */
+    uint64_t epoch;
     struct tsm_files_item **items; /* one item for each shard, sorted by shard id */
     size_t n, cap;
-    /* Items were added since they were compared with the catalog. A snapshot or a late list may
-     * bring back a shard that has gone. */
+    /* True if shards were added to this struct since it was last compared with the catalog. A
+     * snapshot or a delayed file list may bring back a shard that has been dropped. */
     atomic_bool added;
     /* The last flushes; the newest is at (ncuts - 1) % TSM_FILES_CUTS. */
     struct tsm_files_cut cuts[TSM_FILES_CUTS];
     size_t ncuts;
-    int64_t withheld_at; /* the monotonic time when a refused copy was last logged, or 0 */
+    /* The monotonic time of the last warning that damage keeps a peer from copying files, or 0. */
+    int64_t withheld_at;
     struct {
         struct tsm_job thread;
         uint64_t begun, ended; /* the numbers of scrub rounds started and finished */
         struct tsm_buf result; /* the last round's result, as members of a JSON object */
     } scrub;                   /* the scrub that an administrator has requested */
 
-    const struct tsm_meta *meta; /* the catalog that `items` mirrors, or NULL; guarded by `work` */
+    const struct tsm_meta *meta; /* the catalog last scanned for shards, or NULL; under `work` */
     /* Only the background thread uses the following members. */
     bool led; /* true if this node was the leader in the last pass */
-    /* The monotonic times of becoming leader, of the next check and of the next request for
-     * lists. */
+    /* Monotonic times of becoming leader, the next folder check and the next file list request. */
     int64_t led_since, check_at, ask_at;
     unsigned asked; /* the number of consecutive requests for file lists */
 };
@@ -142,10 +150,11 @@ void tsm_files_set_probe(struct tsm_files_item *item, enum tsm_files_probe to);
 bool tsm_files_is_suspect(const struct tsm_files_item *item);
 void tsm_files_make_due(struct tsm_files_item *item); /* Schedules a check of the folder. */
 struct tsm_files_item *tsm_files_find(const struct tsm_files *f, uint64_t shard);
-/* Returns the shard's item, and creates it if necessary. */
+/* Returns the in-memory state of the shard's files, and creates it if necessary. */
 struct tsm_files_item *tsm_files_take(struct tsm_files *f, struct tsm_str db, struct tsm_str rp,
                                       uint64_t shard);
-void tsm_files_forget_all(struct tsm_files *f); /* Frees all items. Also requires f->work. */
+/* Frees the in-memory state of all shards. The caller holds both f->mutex and f->work. */
+void tsm_files_forget_all(struct tsm_files *f);
 void tsm_files_wake(struct tsm_files *f);
 /* Returns true if the local files are certainly the group's list plus later local changes. */
 bool tsm_files_descend(const struct tsm_files *f, const struct tsm_files_item *item);
@@ -163,12 +172,12 @@ bool tsm_files_are_current(const struct tsm_files *f);
 bool tsm_files_note_result(struct tsm_files *f, struct tsm_files_item *item, int rc,
                            const struct tsm_err *err);
 bool tsm_files_is_live(struct tsm_files *f, uint64_t shard);
-/* Adds and removes items so that they match the catalog's shards. Requires f->work. */
+/* Adds and removes per-shard state to match the catalog's shards. The caller holds f->work. */
 void tsm_files_follow_meta(struct tsm_files *f);
 /* Finds the flush with this log index (0 for the newest). Returns false if it is not remembered. */
 bool tsm_files_find_cut(struct tsm_files *f, uint64_t index, struct tsm_files_cut *cut);
-/* Iterates over the items, starting with *shard = 0. Returns each item with f->work held, and
- * briefly releases that lock between items. At the end, returns NULL with f->work released. */
+/* Iterates over the shards' states, starting with *shard = 0. Returns each with the lock f->work
+ * held, and briefly releases it between shards. At the end, returns NULL with f->work released. */
 struct tsm_files_item *tsm_files_next(struct tsm_files *f, uint64_t *shard);
 /* Appends to snapshot s a shard with the files of inventory v, and returns that shard. */
 struct tsm_snapshot_shard *tsm_files_list(const struct tsm_inventory *v, struct tsm_str db,
@@ -187,8 +196,9 @@ int tsm_files_track(struct tsm_files *f, uint64_t shard, const char *folder,
 
 /* ---- files_damage.c: callers hold f->work, except for thread-safe functions ---- */
 
-/* Runs tsm_inventory_check() and adds the files known to be corrupt. Records new damage, but never
- * clears any. Returns true if the shard is intact. v->fs is NULL if the check could not run. */
+/* Compares the shard's folder with its inventory, which it loads into v, and marks the files known
+ * to be corrupt. Records new damage, but never clears any. Returns true if the shard is intact.
+ * v->fs is NULL if the check could not run. */
 bool tsm_files_check(struct tsm_files *f, struct tsm_files_item *item, struct tsm_inventory *v);
 /* Clears the shard's damage, once its files are intact and the engine has reloaded them. */
 void tsm_files_end_damage(struct tsm_files *f, struct tsm_files_item *item);
@@ -196,11 +206,12 @@ void tsm_files_end_damage(struct tsm_files *f, struct tsm_files_item *item);
 const char *tsm_files_repair_advice(struct tsm_files *f, bool in_tail, bool unavailable);
 /* Reports the number of damaged files to the other members. Thread-safe. */
 void tsm_files_report(struct tsm_files *f);
-/* Removes a file name from item->corrupt, or all names if `name` is NULL. */
+/* Removes `name` from the shard's list of corrupt files, or all names if it is NULL. */
 void tsm_files_forget_corrupt(struct tsm_files_item *item, const char *name);
 /* Returns TSM_ECORRUPT if the file exists and has an unreadable block. Thread-safe. */
 int tsm_files_verify_blocks(const struct tsm_fs *fs, const char *path, struct tsm_err *err);
-/* Decides for struct tsm_engine_guard whether the shard may be read. Thread-safe. */
+/* The storage engine calls this before it reads a shard. Returns TSM_EBUSY if the shard is damaged
+ * and the node has peers, or while the node replaces all its files. Thread-safe. */
 int tsm_files_admit(void *files, uint64_t shard, const char *folder,
                     const struct tsm_inventory_verdict *verdict, struct tsm_err *err);
 
@@ -222,12 +233,12 @@ bool tsm_files_answer_content(struct tsm_files *f, struct tsm_str question,
 
 /* How far a member's files can be trusted, from worst to best. Members exchange these numbers. */
 enum tsm_offer_rank {
-    TSM_OFFER_LATER,    /* The member cannot list its files as of this flush now. */
+    TSM_OFFER_LATER,    /* The member cannot list its files as of the requested flush now. */
     TSM_OFFER_DAMAGED,  /* A file in the member's inventory is damaged. */
     TSM_OFFER_LOST,     /* The inventory was lost or rolled back, so it may lack files. */
     TSM_OFFER_UNLISTED, /* The shard's folder has files that the inventory does not list. */
     TSM_OFFER_LOSSY,    /* An operator has accepted a loss of points. */
-    TSM_OFFER_UNSURE,   /* The files are intact, but entries were applied during damage. */
+    TSM_OFFER_UNSURE,   /* The files are intact, but were damaged while writes were applied. */
     TSM_OFFER_SURE,
 };
 
@@ -236,14 +247,16 @@ struct tsm_files_offer {
     enum tsm_offer_rank rank;
     uint64_t base, hash;
     struct tsm_files_points points;
-    struct tsm_snapshot list; /* the shard's files, unless TSM_OFFER_LATER; caller releases */
+    struct tsm_snapshot list; /* the shard's files, if they could be listed; caller releases */
 };
 
-/* Lists the shard's local files as of the flush at `mark`. With `count`, it also counts the points
- * of intact files. Requires f->work. Returns TSM_ENOTFOUND if the files have newer points. */
+/* Lists in `offer` the shard's local files as of the flush at the engine's write position `mark`.
+ * With `count`, it also counts the points of intact files. The caller holds f->work. Returns
+ * TSM_ENOTFOUND if the files have newer points. */
 int tsm_files_offer(struct tsm_files *f, struct tsm_files_item *item, uint64_t mark, bool count,
                     struct tsm_files_offer *offer, struct tsm_err *err);
-/* Requests a peer's file list as of the flush `cut`. Returns false without a valid response. */
+/* Asks a peer for its list of the shard's files as of the flush at raft log index `cut`, and with
+ * `count` for their number of points. Returns false without a valid response. */
 bool tsm_files_ask_offer(struct tsm_files *f, const char *address, uint64_t shard, uint64_t cut,
                          bool count, struct tsm_files_offer *offer);
 bool tsm_files_answer_offer(struct tsm_files *f, struct tsm_str question,
@@ -255,13 +268,15 @@ struct tsm_files_points tsm_files_count(struct tsm_files *f, const char *folder)
 
 /* Compares the local files with a new list of the group, and installs the files that differ. */
 void tsm_files_reconcile(struct tsm_files *f, struct tsm_files_item *item, bool leads);
-/* Sets aside unlisted files, except those whose name and digest are in `but` (may be NULL). */
+/* Sets aside the files in the shard's folder that its inventory does not list, except those whose
+ * name and digest are in `but` (may be NULL). */
 int tsm_files_keep_unlisted(struct tsm_files *f, const struct tsm_files_item *item,
                             const struct tsm_snapshot_shard *but, struct tsm_err *err);
 
 /* ---- files_propose.c ---- */
 
-/* Proposes the file lists of all changed shards. Returns false if some shards need another call. */
+/* On the leader, proposes a raft log entry with the file lists of all changed shards, as of the
+ * flush `cut`. Returns false if some shards need another call. */
 bool tsm_files_propose_lists(struct tsm_files *f, const struct tsm_files_cut *cut);
 bool tsm_files_answer_tails(struct tsm_files *f, struct tsm_str question,
                             struct tsm_raft_answer *answer);
