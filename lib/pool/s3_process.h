@@ -16,8 +16,8 @@ struct tsm_s3_key_cache {
     struct tsm_s3_process *_Atomic first;
 };
 
-/* Fills *to with copies of unexpired keys, and runs the command first if that is due. `refused` is
- * an access key that the store has refused, or NULL. */
+/* Copies unexpired S3 credentials to *to. First runs `command`, which prints new ones, if the
+ * cached ones are due for renewal. `refused` is an access key that S3 has rejected, or NULL. */
 int tsm_s3_process_keys(struct tsm_s3_key_cache *cache, const char *command, const char *refused,
                         const atomic_bool *stop, struct tsm_s3_keys *to, struct tsm_err *err);
 void tsm_s3_key_cache_release(struct tsm_s3_key_cache *cache);

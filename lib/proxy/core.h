@@ -5,8 +5,8 @@
 #include "net/http/route.h"
 #include "proxy/catalog.h"
 
-/* The common state of a proxy. It is the first member of the cluster's or the mirrors' struct, and
- * the ctx of the service, the backend and the queues. */
+/* The state that cluster and mirror proxies have in common. It is the first member of either
+ * struct, and the `ctx` argument of the service, backend and write queue callbacks. */
 struct tsm_proxy {
     struct tsm_proxy_options opt;
     struct tsm_service service;
@@ -17,7 +17,7 @@ struct tsm_proxy {
     size_t strangers;          /* the number of spools whose server is no longer configured */
     atomic_ullong differences; /* the number of times that the servers may have diverged */
     atomic_bool stop;
-    /* tsm_proxy_close() calls end_threads, closes the lanes, then calls release (may be NULL). */
+    /* A closing proxy calls end_threads, closes its write queues, then calls release if set. */
     void (*end_threads)(void *proxy), (*release)(void *proxy);
 };
 

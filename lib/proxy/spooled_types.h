@@ -21,13 +21,14 @@ struct tsm_spooled_types {
 void tsm_spooled_types_add(struct tsm_spooled_types *t, struct tsm_group_lanes *l,
                            const struct tsm_split_fields *s, const struct tsm_points *points,
                            const uint64_t *groups);
-/* Records that the groups' spools now hold the field types of t. Releases t. */
+/* Records that points with t's field types now wait in the groups' disk queues. Releases t. */
 void tsm_spooled_types_note(struct tsm_spooled_types *t, struct tsm_group_lanes *l);
 
-/* Returns true if a field of s has two types, or a type that differs from the cluster map's. */
+/* Returns true if a write gives one of its fields s two types, or a type other than the one that
+ * the cluster map records. */
 bool tsm_spooled_types_change(const struct tsm_split_fields *s);
-/* Sets after[i] to the sequence number up to which the spool of l's group i must drain before the
- * fields s are written, as it has other types for them; 0 if none is known. */
+/* Sets after[i] to the sequence number up to which group i's disk queue must drain before the
+ * fields s are written, because queued points give them other types; 0 if none is known to. */
 void tsm_spooled_types_find(struct tsm_group_lanes *l, const struct tsm_split_fields *s,
                             uint64_t after[TSM_PROXY_GROUPS_MOST]);
 

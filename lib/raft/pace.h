@@ -10,7 +10,7 @@
 
 #include <raft.h>
 
-/* A member without disk space for the next entry responds with this `capacity` instead of 0. */
+/* A follower reports this `capacity`, instead of 0, if its disk has no room for the next entry. */
 enum { TSM_RAFT_NO_ROOM = 1 };
 
 /* The retransmission state for one member in one term, initially zeroed. Times are milliseconds. */
@@ -22,7 +22,8 @@ struct tsm_raft_pace {
     uint64_t denies_since; /* since when the member rejects entries that it acknowledged, or 0 */
 };
 
-/* Returns how many entries of the message to send. `match` is the last acknowledged index. */
+/* Returns how many entries of `a` the leader may send now: all, or at most one if it is resending
+ * to a follower that has made no progress. `match` is the follower's last acknowledged index. */
 unsigned tsm_pace_allow(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                         const struct raft_append_entries *a);
 /* Records a response. Returns true if the member has lost entries that it had acknowledged. */

@@ -21,7 +21,7 @@ struct tsm_suspect {
 
 /* Asks the daemon to scrub and repair a shard. Returns true if the shard is intact afterwards. */
 bool tsm_suspect_shard(struct tsm_suspect *s, uint64_t shard);
-/* Asks the daemon to repair the shards in which tsm_renewal_plan() found damage. Returns true if
+/* Asks the daemon to repair the shards that the backup manifest m marks as damaged. Returns true if
  * any of them is intact afterwards. */
 bool tsm_suspect_manifest(struct tsm_suspect *s, const struct tsm_manifest *m);
 

@@ -4,7 +4,7 @@
 
 #include "net/inlet/collector.h"
 
-/* Opens c->sockets and starts c->receiver. */
+/* Opens the collector's TCP listening sockets, and starts the thread that serves their clients. */
 int tsm_tcp_start(struct tsm_collector *c, struct tsm_err *err);
 
 #endif

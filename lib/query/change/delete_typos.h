@@ -21,7 +21,7 @@ struct tsm_typo_schema {
 
 /* Returns true if e names a field or a tag. */
 bool tsm_delete_is_name(const struct tsm_expr *e);
-/* Returns true if a constant-folded comparison holds when all names in it are empty tags. */
+/* Returns true if the constant-folded comparison holds for a series without tags or fields. */
 bool tsm_delete_matches_all(const struct tsm_expr *term);
 
 /* Returns false if tsm_delete_check_typos() would accept the condition with any schema. */

@@ -4,11 +4,11 @@
 
 #include "meta/meta_db.h"
 
-/* Names that do not apply to the edit are empty. */
+/* Describes an edit of stored points before it runs. Names that do not apply to it are empty. */
 struct tsm_edit_plan {
     struct tsm_str rp;
     int64_t latest;                /* the latest timestamp that a forward shift produces in rp */
-    struct tsm_str source, target; /* measurements; a new target gets the source's placement */
+    struct tsm_str source, target; /* measurements; a new target is sharded like the source */
     struct tsm_str tag;            /* the tag that the edit removes from the source's points */
     bool dry_run;                  /* only check the plan, and leave the cluster map unchanged */
 };

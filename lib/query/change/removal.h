@@ -29,8 +29,9 @@ size_t tsm_removal_encode(const struct tsm_removal *r, size_t most, struct tsm_b
 int tsm_removal_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_removal *r,
                        struct tsm_err *err);
 bool tsm_removal_has_field(struct tsm_str bytes);
-/* Wraps an encoded removal in the change c, which borrows from all arguments, needs
- * TSM_LEVEL_SPANS, and is routed and applied like any DELETE. Fails like tsm_removal_decode(). */
+/* Builds the change c, routed and applied like any DELETE, from an encoded list of time spans. c
+ * borrows from all arguments and needs feature version TSM_LEVEL_SPANS. Fails with TSM_EQUERY if
+ * the list is malformed or empty. */
 int tsm_removal_change(struct tsm_str bytes, struct tsm_str database, int64_t now,
                        struct tsm_arena *a, struct tsm_change *c, struct tsm_err *err);
 

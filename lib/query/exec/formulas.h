@@ -23,13 +23,14 @@ struct tsm_formulas {
     size_t *of_call;
 };
 
-/* Returns the index of the formula that a call aggregates, or SIZE_MAX if there is none. */
+/* Returns the index of the computed subquery column that a call aggregates, or else SIZE_MAX. */
 static inline size_t tsm_formula_of(const struct tsm_run *r, size_t call)
 {
     return r->formulas ? r->formulas->of_call[call] : SIZE_MAX;
 }
 
-/* Returns true if r replaces a subquery, and evaluates formulas or groups by date_part(). */
+/* Returns true if r is a SELECT merged with its subquery, and either evaluates the subquery's
+ * column expressions or groups by date_part(). */
 static inline bool tsm_has_formulas_or_parts(const struct tsm_run *r)
 {
     return r->formulas && (r->formulas->n || r->c->nparts);
@@ -41,19 +42,21 @@ static inline int tsm_needs_rows(struct tsm_err *err)
     return tsm_err_set(err, TSM_ELIMIT, "these functions need the rows of their subquery");
 }
 
-/* Returns true if the formula or the outer condition reads the field; false for SIZE_MAX. */
+/* Returns true if the subquery's column expression with index `formula`, or the outer SELECT's
+ * condition, reads the field. Returns false if `formula` is SIZE_MAX. */
 bool tsm_formula_reads(const struct tsm_run *r, size_t formula, size_t field);
 
-struct tsm_calculator; /* evaluates formulas; each thread needs its own */
+struct tsm_calculator; /* evaluates a subquery's column expressions; one per thread */
 
-/* Creates a calculator for r's formulas. The series of r's plan must have been listed. */
+/* Creates an evaluator for the column expressions of the subquery that was merged into r. The
+ * series of r's plan must have been listed. */
 struct tsm_calculator *tsm_calculator_new(const struct tsm_run *r);
 void tsm_calculator_free(struct tsm_calculator *c); /* NULL is allowed */
-/* Returns a flag per field of the plan, set if the formula or the outer condition reads it. */
+/* Returns a flag per plan field, set if this subquery column or the outer condition reads it. */
 const bool *tsm_calculator_wanted(const struct tsm_calculator *c, size_t formula);
-/* Evaluates a formula on a row reader's batch. Reduces b->t and b->n to the rows, possibly none,
- * that pass the condition and have a value. b->t and *values are valid until the next call. Fails
- * with tsm_needs_rows() on a NaN, whose effect depends on the order of the rows. */
+/* Evaluates a subquery's column expression on the rows of b. Reduces b->t and b->n to the rows,
+ * possibly none, that pass the outer condition and have a value. b->t and *values are valid until
+ * the next call. Fails with TSM_ELIMIT on a NaN, whose effect depends on the order of the rows. */
 int tsm_calculate(struct tsm_calculator *c, size_t formula, struct tsm_batch *b,
                   const void **values, struct tsm_err *err);
 

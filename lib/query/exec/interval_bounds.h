@@ -20,16 +20,18 @@ struct tsm_interval_bounds {
     int64_t start;
     struct tsm_time_piece *pieces; /* NULL if no table has been built */
     size_t n, cap;
-    /* Each slot's interval start, ascending. With GROUP BY date_part(), the slot's first time. */
+    /* The ascending timestamps of the aggregated points: each is the start of an interval or, with
+     * GROUP BY date_part(), the first time in the interval that has the point's date parts. */
     int64_t *times;
     size_t nslots, capslots;
-    bool filters; /* the plan's row filters need not run: each piece's `passes` is their result */
+    bool filters; /* true if this table decides the WHERE condition, so rows need no filtering */
 };
 
 /* Returns the typical nanoseconds between changes of r's GROUP BY interval or date parts, or 0 if
  * plain division finds the intervals. The plan's series must have been listed. */
 int64_t tsm_interval_bounds_step(const struct tsm_run *r);
-/* Fills a zeroed table for [tmin, tmax], where tsm_windows_tile() must hold. */
+/* Fills the zeroed b with the times in [tmin, tmax] at which r's GROUP BY interval or date parts
+ * change. The intervals must have no gaps or overlaps there (tsm_windows_tile()). */
 int tsm_interval_bounds_make(struct tsm_interval_bounds *b, const struct tsm_run *r, int64_t tmin,
                              int64_t tmax, struct tsm_err *err);
 void tsm_interval_bounds_release(struct tsm_interval_bounds *b);

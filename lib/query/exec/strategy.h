@@ -32,13 +32,14 @@ enum tsm_strategy {
     TSM_STRATEGIES
 };
 
-/* Sets q->disabled from the options and $TSM_TEST_DISABLE. An unknown name gives TSM_EQUERY. */
+/* Disables for this query the optimizations that its options or $TSM_TEST_DISABLE list. Fails with
+ * TSM_EQUERY if the variable has an unknown name. */
 int tsm_strategy_begin(struct tsm_query_ctx *q, struct tsm_err *err);
-/* Returns true if s is enabled and the statement qualifies. The caller still checks the data. */
+/* Returns true if optimization s is enabled and suits the SELECT. The caller checks the data. */
 bool tsm_strategy_allows(const struct tsm_run *r, enum tsm_strategy s);
 /* Records that s has run, if `ran` is true, and returns `ran`. Any thread may call it. */
 bool tsm_strategy_note(const struct tsm_run *r, enum tsm_strategy s, bool ran);
-/* Returns the names in a mask, separated by commas, or "none". */
+/* Returns the comma-separated names of the strategies whose bits are set in mask, or "none". */
 const char *tsm_strategy_names(struct tsm_arena *a, unsigned mask);
 /* Returns true if shards may be skipped once each group's first or last rows have been found. */
 bool tsm_needs_only_ends(const struct tsm_run *r);

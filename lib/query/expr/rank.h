@@ -20,7 +20,8 @@ struct tsm_rank_found {
     size_t series;
 };
 
-/* Creates a search that uses at most about `memory` bytes. Less memory means more passes. */
+/* Creates a search for the k-th smallest number. It uses at most about `memory` bytes; less memory
+ * means more passes over the numbers. */
 struct tsm_rank *tsm_rank_new(enum tsm_type type, unsigned threads, size_t memory);
 void tsm_rank_free(struct tsm_rank *r);
 /* Estimates the first value range from a sample, which is overwritten, and so may save a pass.
@@ -32,7 +33,8 @@ void tsm_rank_add(struct tsm_rank *r, unsigned thread, size_t series, const int6
                   const union tsm_num *v, size_t n);
 /* Returns true if the current pass can skip the block that has this summary. */
 bool tsm_rank_skips(const struct tsm_rank *r, const struct tsm_summary *s);
-/* Counts this pass's numbers within its value range: all of them in a first pass without guess. */
+/* Returns how many numbers of the current pass lie in the value range that is being searched. In
+ * the first pass these are all numbers, unless tsm_rank_guess() has narrowed the range. */
 uint64_t tsm_rank_count(const struct tsm_rank *r);
 /* Ends a pass and narrows the value range. `at` is the zero-based rank, the same in every pass.
  * Returns false if there is no such rank, or if the count in the range changed between passes. */
@@ -43,8 +45,8 @@ bool tsm_rank_result(const struct tsm_rank *r, struct tsm_rank_found *found);
 
 /* Sets *at to the index of a percentile in n sorted values. Returns false if out of range. */
 bool tsm_percentile_at(size_t n, double percentile, size_t *at);
-/* Returns how many copies of a percentile's value can replace n values: the shortest non-empty list
- * in which the percentile's index is in range exactly if it is for n values. */
+/* Returns the length of the shortest non-empty list for which percentile() has a result exactly if
+ * it has one for n values. That many copies of the result can then stand in for the n values. */
 size_t tsm_percentile_copies(size_t n, double percentile);
 
 #endif

@@ -25,9 +25,9 @@ struct tsm_meter {
     bool carry;            /* fill(carry): increase() includes series that end before the range */
 };
 
-/* Completes m, a call in c, and builds its hidden subquery in *out. Fails with TSM_EQUERY for an
- * unsupported field type, or if the conditions on date parts cannot be separated from the
- * others. */
+/* Completes m, a call of increase(), time_weighted_mean() or integral() in c, and builds in *out
+ * the internal subquery that computes it per series. Fails with TSM_EQUERY for an unsupported field
+ * type or date part, or if the conditions on date parts cannot be separated from the others. */
 int tsm_meter_compile(const struct tsm_compiled *c, struct tsm_meter *m, struct tsm_compiled *out,
                       struct tsm_err *err);
 

@@ -10,14 +10,17 @@
 
 #include "sys/fs.h"
 
-/* tsm-edit's name in DIR/lock. Deletes do not take that lock, but fail while tsm-edit has it. */
+/* The name that tsm-edit writes into a data directory's lock file while it holds the lock. Deletes
+ * do not take that lock, but fail while tsm-edit has it. */
 #define TSM_HOLDER_EDIT "tsm-edit"
 
 bool tsm_holder_is_daemon(const char *holder);
-/* Works like tsm_lock_take(), but a tool also gets TSM_ELOCKED while a starting daemon waits. */
+/* Locks a data directory for the program `holder`. Returns TSM_ELOCKED if the lock is taken or,
+ * unless the caller is a daemon, if a starting daemon has reserved it. */
 int tsm_data_lock_take(const struct tsm_fs *fs, const char *path, const char *holder,
                        struct tsm_lock *lock, struct tsm_err *err);
-/* Reserves the lock for this daemon. Returns TSM_ELOCKED if another daemon has reserved it. */
+/* Makes this daemon next in line for a data directory's lock, so that tools no longer take it.
+ * Returns TSM_ELOCKED if another daemon has reserved it. */
 int tsm_data_lock_reserve(const struct tsm_fs *fs, const char *path, struct tsm_lock *reservation,
                           struct tsm_err *err);
 /* Releases the reservation. Does nothing if *reservation is zeroed. */

@@ -1,9 +1,9 @@
 /*
- * store/disk/folder_names.h: databases and policies whose names the file system refuses, or cannot
- * tell apart (sys/naming.h).
+ * store/disk/folder_names.h: handles databases and retention policies whose names the file system
+ * refuses, or cannot tell apart (sys/naming.h).
  *
- * Such names are not created. But influxd, or a leader on another file system, may create "a" and
- * "A". They share a folder then, and only the catalog says whose a shard is.
+ * tsmkit rejects such names, but influxd, or a leader on another file system, may create "a" and
+ * "A". They then share a folder, and only the catalog says which of them owns a shard.
  */
 #ifndef TSM_STORE_FOLDER_NAMES_H
 #define TSM_STORE_FOLDER_NAMES_H

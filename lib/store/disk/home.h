@@ -18,12 +18,12 @@
 enum tsm_home_part { TSM_HOME_META, TSM_HOME_DATA, TSM_HOME_WAL, TSM_HOME_PARTS };
 const char *tsm_home_part_name(enum tsm_home_part part);
 
-/* Returns true if dir has tsmkit's raft, pool or restore files, not just folders so named. */
+/* Returns true if dir has tsmkit's raft, tiering or restore files; mere folders do not count. */
 bool tsm_home_has_state(const char *dir);
-/* Returns true if tsm_home_has_state() does, or if a tsmkit program has locked dir before. */
+/* Returns true if dir has tsmkit's raft, tiering or restore files, or tsmkit has locked it. */
 bool tsm_home_is_ours(const char *dir);
-/* Returns the data directory that uses this folder as its `part`, or NULL. It is found by the
- * folder's marker file, or as the subfolder TSM_HOME_INNER of a meta folder without one. */
+/* Returns the data directory whose meta, data or wal folder (`part`) this is, or NULL. The folder's
+ * marker file names it; for a meta folder without one, the subfolder TSM_HOME_INNER is tried. */
 const char *tsm_home_of(const char *folder, enum tsm_home_part part, struct tsm_arena *a);
 /* Returns the data directory of a path in a data or wal folder with a marker file, or NULL. Unless
  * `way` is NULL, *way gets an equivalent path that goes through the data directory. */
@@ -32,7 +32,8 @@ const char *tsm_home_above(const char *path, const char **way, struct tsm_arena 
  * parent of one, returns that data directory. Otherwise returns dir. */
 const char *tsm_home_follow(const char *dir, struct tsm_arena *a);
 bool tsm_home_has_marker(const char *folder);
-/* Returns a path on the disk that stores `part`: its folder if it has a marker file, else dir. */
+/* Returns a path on the disk that stores dir's meta, data or wal folder: that folder if a marker
+ * file shows that it was configured separately, and otherwise dir. */
 const char *tsm_home_disk(const char *dir, enum tsm_home_part part, struct tsm_arena *a);
 /* Fails if dir or one of its folders belongs to another data directory, or a link is dangling. */
 int tsm_home_check(const char *dir, struct tsm_err *err);

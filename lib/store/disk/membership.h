@@ -4,8 +4,8 @@
 
 #include "sys/fs.h"
 
-/* Records whether the stopping daemon has peers; this needs no free disk space. Tools need the
- * record only after a clean stop, as they refuse an unflushed directory anyway. */
+/* Records in dir whether the stopping daemon has raft peers; this needs no free disk space. Offline
+ * tools need the record only after a clean stop, as they refuse an unflushed directory anyway. */
 int tsm_membership_record(const struct tsm_fs *fs, const char *dir, bool has_peers,
                           struct tsm_err *err);
 /* Returns TSM_ELOCKED if dir belongs to a member with peers, whose group would undo any change. A

@@ -9,7 +9,8 @@
 
 #include "meta/meta_db.h"
 
-/* Returns true if m assigns the shard to another policy whose folder may collide with db/rp. */
+/* Returns true if the catalog m assigns the shard to another retention policy than db/rp, with a
+ * name that some file systems do not tell apart from it, such as "A" from "a". */
 bool tsm_misplaced_is(const struct tsm_meta *m, struct tsm_str db, struct tsm_str rp,
                       uint64_t shard);
 
@@ -19,16 +20,18 @@ struct tsm_misplaced {
     const char *message;     /* a description of the problem, with advice for the operator */
 };
 typedef int tsm_misplaced_fn(void *ctx, const struct tsm_misplaced *found, struct tsm_err *err);
-/* Calls each() for every misplaced part of a shard, and stops at its first error. A folder that
- * cannot be listed is skipped, and its error is stored in `unlisted`, which may be NULL. */
+/* Calls each() for all shard data, WALs and inventories in the folder of a similarly named database
+ * or policy, and stops at its first error. A folder that cannot be listed is skipped, and its error
+ * is stored in `unlisted`, which may be NULL. */
 int tsm_misplaced_find(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m,
                        tsm_misplaced_fn *each, void *ctx, struct tsm_err *unlisted,
                        struct tsm_err *err);
-/* Returns TSM_EIO if a part of a shard is misplaced, and missing at its correct path. */
+/* Returns TSM_EIO if a shard's data, WAL or inventory is in the folder of a similarly named
+ * database or policy, and is missing at its correct path. */
 int tsm_misplaced_refuse(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m,
                          struct tsm_err *err);
-/* Durably moves found->path to found->home, or returns TSM_EEXISTS if the target exists. The caller
- * holds the data directory's lock. */
+/* Durably moves a shard's misplaced file or folder to its correct path, or returns TSM_EEXISTS if
+ * that path exists. The caller holds the data directory's lock. */
 int tsm_misplaced_move(const struct tsm_fs *fs, const struct tsm_misplaced *found,
                        struct tsm_err *err);
 

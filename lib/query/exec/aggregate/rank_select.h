@@ -16,7 +16,8 @@
 bool tsm_agg_rank_select_loaded(const struct tsm_agg_reducer *k, struct tsm_agg_state *to,
                                 struct tsm_agg_origin **origins);
 
-/* Returns true if tsm_agg_rank_select() supports this call and group of the plan. */
+/* Returns true if the call is a percentile() or median() that can be found for this GROUP BY group
+ * by several passes over the shards, without sorting the values. */
 bool tsm_agg_can_rank_select(const struct tsm_agg *a, size_t call, uint32_t group);
 /* Finds each interval's percentile or median in several passes over the shards, and appends to `to`
  * a few values that give the same result. Among equal values, the earliest is chosen. */

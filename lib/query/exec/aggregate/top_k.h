@@ -16,8 +16,8 @@ struct tsm_agg_top_k {
     struct tsm_value_set seen; /* for distinct(): the values already output in this interval */
 };
 
-/* Adds n values in ascending time order. The values that can affect the result are appended to
- * `to`, now or in tsm_agg_top_k_close(). Their strings are copied into `text`. */
+/* Feeds n values in ascending time order to top(), bottom() or distinct(). Those that can affect
+ * the result are added to `to`, now or at the interval's end. Strings are copied to `text`. */
 void tsm_agg_top_k_add(struct tsm_agg_top_k *s, const struct tsm_agg_call *c, bool descending,
                        const int64_t *t, const void *v, size_t n, struct tsm_agg_state *to,
                        struct tsm_arena *text);

@@ -1,7 +1,6 @@
-/*
- * query/exec/meter/look_back.h: decides how far before its time range a strict statement reads. For
- * example, difference() needs each group's previous point or interval, however old.
- */
+/* query/exec/meter/look_back.h: decides how far before its time range a strict SELECT (one that
+ * follows docs/extensions.md, not influxd's quirks) reads. For example, difference() needs each
+ * group's previous point or interval, however old. */
 #ifndef TSM_QUERY_LOOK_BACK_H
 #define TSM_QUERY_LOOK_BACK_H
 
@@ -23,7 +22,8 @@ int tsm_look_back_meter(struct tsm_run *r, tsm_select_fn *select, int64_t *from,
  * the like, so that starting its range earlier could change its later rows. */
 bool tsm_depends_on_start(const struct tsm_run *r);
 
-/* Counts the call's innermost transforms that, like difference(), compare consecutive points. */
+/* Counts the call's nested transforms that compare consecutive points, as difference() does, from
+ * the innermost up to the first of another kind. */
 size_t tsm_call_pair_steps(const struct tsm_call *call);
 /* Returns the call's earliest possible timestamp if the range starts `before` intervals early. */
 int64_t tsm_call_start(const struct tsm_compiled *c, const struct tsm_call *call, size_t before);

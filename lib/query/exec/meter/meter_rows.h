@@ -1,6 +1,5 @@
-/*
- * query/exec/meter/meter_rows.h: produces the rows of a meter function's subquery (plan/meter.h).
- */
+/* query/exec/meter/meter_rows.h: produces a row per series and interval for increase(),
+ * time_weighted_mean() and integral(). The outer SELECT combines these rows (plan/meter.h). */
 #ifndef TSM_QUERY_METER_ROWS_H
 #define TSM_QUERY_METER_ROWS_H
 

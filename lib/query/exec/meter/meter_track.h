@@ -1,5 +1,5 @@
 /*
- * query/exec/meter/meter_track.h: computes a meter function (plan/meter.h) for one series.
+ * query/exec/meter/meter_track.h: computes a series' increase, time-weighted mean or integral.
  *
  * A track is the series' accumulator, with a cell for each interval and set of date parts. Its sums
  * are exact, so the result does not depend on how the points are batched, or on batch order.
@@ -18,7 +18,7 @@ struct tsm_meter_point {
 };
 
 struct tsm_meter_cell {
-    int64_t t;        /* any time that lies both in the cell and in the query's range */
+    int64_t t;        /* any time in the query's range that this sum covers */
     int64_t interval; /* the start time of the cell's GROUP BY interval */
     struct tsm_exact sum;
     uint64_t held; /* the nanoseconds during which the series had a value */
@@ -29,7 +29,7 @@ struct tsm_meter_track { /* zero it before use */
     size_t n, cap;
     struct tsm_finder finder;
     struct tsm_arena wide;
-    int64_t from, to; /* the time range [from, to) in which `current` needs no new search */
+    int64_t from, to; /* the cached result of the last cell lookup holds for [from, to) */
     size_t current;   /* an index of `cells`, or SIZE_MAX if the condition excludes [from, to) */
 };
 
@@ -44,10 +44,11 @@ void tsm_meter_worker_init(struct tsm_meter_worker *w, struct tsm_run *r);
 void tsm_meter_worker_release(struct tsm_meter_worker *w);
 void tsm_meter_track_release(struct tsm_meter_track *k); /* leaves k zeroed */
 
-/* Adds to k the increase or area between n consecutive, ascending points, within the range. */
+/* Adds the increase, or the area under the curve, between n consecutive points in ascending time
+ * order to the per-interval sums k. Only the part in the query's time range counts. */
 int tsm_meter_add(struct tsm_meter_worker *w, struct tsm_meter_track *k, const int64_t *t,
                   const union tsm_num *v, size_t n, struct tsm_err *err);
-/* Calls tsm_meter_add() for two consecutive points, given in either order. */
+/* Adds the increase or area between two consecutive points, in either order, to the sums k. */
 int tsm_meter_add_pair(struct tsm_meter_worker *w, struct tsm_meter_track *k,
                        struct tsm_meter_point p, struct tsm_meter_point q, struct tsm_err *err);
 int tsm_meter_add_track(struct tsm_meter_worker *w, struct tsm_meter_track *k,

@@ -16,7 +16,7 @@ struct tsm_idle_fields { /* zero it before use, and free `heap` afterwards */
     size_t n, cap;
 };
 
-/* Queues f, after a seek, by the time at its cursor. A field without more values is dropped. */
+/* Queues the field reader f, after a seek, by the time of its next value, unless it has none. */
 void tsm_idle_fields_add(struct tsm_idle_fields *s, struct tsm_series_field *f);
 /* Removes and returns the field whose next value is earliest. The queue must not be empty. */
 struct tsm_series_field *tsm_idle_fields_take(struct tsm_idle_fields *s);

@@ -14,7 +14,7 @@ enum { TSM_BATCH_ROWS = 4096 }; /* the maximum number of rows in a batch */
 struct tsm_series_field { /* a reusable reader; zero it before its first use */
     struct tsm_cursor cursor;
     bool begun;
-    bool reuses, borrows; /* reuses: `kept` caches this field; borrows: the cursor points into it */
+    bool reuses, borrows; /* caching of decoded values is on; the cursor points into that cache */
     bool over;            /* the cursor's current batch is the last one */
     const struct tsm_plan *plan;
     const struct tsm_unit *unit;
@@ -25,7 +25,7 @@ struct tsm_series_field { /* a reusable reader; zero it before its first use */
     char *room; /* a buffer for output values that are not contiguous in a block */
     size_t caproom;
     struct tsm_arena text;
-    uint64_t decoded; /* the number of values decoded since `kept` was last filled or reset */
+    uint64_t decoded; /* the number of values decoded since the cache was last filled or reset */
     struct tsm_decoded_field *kept; /* the cache of decoded values, or NULL */
 };
 

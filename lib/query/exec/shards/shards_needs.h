@@ -6,7 +6,7 @@
 
 #include "query/exec/run.h"
 
-/* Lists the series that r reads in its plan, skipping shards found not to affect the result. */
+/* Fills r's plan with the series to read, skipping shards found not to affect the result. */
 int tsm_shards_list_needed(struct tsm_run *r, struct tsm_err *err);
 
 #endif

@@ -12,11 +12,11 @@
 
 struct tsm_best_rows;
 
-/* Creates the search, or returns NULL if this optimisation does not apply to the SELECT. */
+/* Creates a search for the top rows of ORDER BY field with LIMIT; NULL if r does not qualify. */
 struct tsm_best_rows *tsm_best_rows_new(const struct tsm_run *r);
 void tsm_best_rows_free(struct tsm_best_rows *b); /* NULL is allowed */
 
-/* Finds the candidate rows of group g. The functions below refer to the group searched last. */
+/* Finds the rows of g that may be within ORDER BY's LIMIT. b keeps them until the next search. */
 int tsm_best_rows_find(struct tsm_best_rows *b, const struct tsm_plan_group *g,
                        struct tsm_err *err);
 /* Returns false if the last search gave up, so that all rows of the group must be read. */
@@ -28,11 +28,12 @@ struct tsm_best_part {
     bool tied; /* the result depends on the order of candidate rows that share a timestamp */
 };
 
-/* Returns the count and time range of the candidate rows in the plan's units x to y, inclusive. */
+/* Returns the count and time range of the rows that the last search found may be within the LIMIT,
+ * in the plan's units (one measurement in one shard) x to y, inclusive. */
 struct tsm_best_part tsm_best_rows_in(const struct tsm_best_rows *b, const struct tsm_unit *x,
                                       const struct tsm_unit *y);
-/* Drops the inputs without candidate rows, and restricts the others to the candidates' timestamps,
- * which are allocated in `times`. Returns the number of inputs kept. */
+/* Restricts each input series to the timestamps of its rows that may be within the LIMIT, allocated
+ * in `times`, and drops the inputs that have none. Returns the number of inputs kept. */
 size_t tsm_best_rows_keep(const struct tsm_best_rows *b, struct tsm_raw_input *inputs, size_t n,
                           struct tsm_arena *times);
 

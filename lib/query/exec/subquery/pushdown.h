@@ -1,7 +1,6 @@
-/*
- * query/exec/subquery/pushdown.h: in a strict statement, pushes a condition on a tag down into a
- * subquery whose rows do not include that tag. influxd treats such a tag as empty.
- */
+/* query/exec/subquery/pushdown.h: pushes a condition on a tag down into a subquery whose rows do
+ * not include that tag. Only strict statements (docs/extensions.md) do this; influxd treats such a
+ * tag as empty. */
 #ifndef TSM_QUERY_PUSHDOWN_H
 #define TSM_QUERY_PUSHDOWN_H
 

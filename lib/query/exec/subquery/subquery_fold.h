@@ -15,8 +15,8 @@
 /* Runs r's subqueries and passes their rows to next. */
 typedef int tsm_subquery_rows(struct tsm_run *r, struct tsm_operator *next, struct tsm_err *err);
 
-/* Feeds next, the operator that computes r's functions, with partial aggregates if possible, and
- * otherwise by calling `rows`. */
+/* Feeds `next`, the operator that computes r's aggregates over a subquery. If possible, `source`
+ * supplies partial aggregates directly; otherwise rows() runs the subquery and passes its rows. */
 int tsm_subquery_fold(struct tsm_run *r, const struct tsm_select_source *source,
                       tsm_subquery_rows *rows, struct tsm_operator *next, struct tsm_err *err);
 
