@@ -1,6 +1,6 @@
 /*
  * sys/bus_error.h: keeps the process running when a page of a mapped file cannot be read, because
- * the disk fails or somebody has cut the file.
+ * the disk fails or somebody has truncated the file.
  *
  * The kernel then sends SIGBUS. The handler notes the failure, and maps zeros in place of the page.
  * So the user of a mapping calls tsm_map_check() before it relies on what it has read.
@@ -22,8 +22,8 @@ struct tsm_guarded_map {
 
 void tsm_catch_bus_errors(void);
 struct tsm_guarded_map *tsm_watch_mapping(const uint8_t *data, size_t size, const char *path);
-void tsm_unwatch_mapping(struct tsm_guarded_map *w); /* NULL is allowed */
-/* Returns the process's count of failed pages. Loops check their mappings only when it rises. */
+void tsm_unwatch_mapping(struct tsm_guarded_map *w); /* w may be NULL. */
+/* Returns how many mapped pages have raised SIGBUS. Loops check mappings only when this rises. */
 uint64_t tsm_bus_errors(void);
 
 #endif

@@ -9,7 +9,8 @@
 
 #include "sys/curl_library.h"
 
-enum { TSM_PING_SECONDS = 5 }; /* the timeout of /ping; net/client gives a sole server longer */
+/* GET /ping times out after this long. net/client waits longer if it has only one server. */
+enum { TSM_PING_SECONDS = 5 };
 
 enum tsm_ping {
     TSM_PING_ANSWERED, /* the server responded, or closed the connection as a busy influxd does */
@@ -17,23 +18,25 @@ enum tsm_ping {
     TSM_PING_SILENT,   /* a timeout, also at a web proxy, or an unreachable machine */
 };
 
-/* The caller sets the members up to ctx, and zeroes the rest. The struct is not thread-safe. */
+/* This struct pings a server during a long HTTP request, to detect that it has frozen. The caller
+ * sets the members up to ctx, and zeroes the rest. The struct is not thread-safe. */
 struct tsm_liveness {
     const struct tsm_curl *curl;
     const char *server; /* a URL without credentials, and without a slash at its end */
     bool insecure;
-    int64_t timeout;              /* nanoseconds for each ping */
-    bool (*cancelled)(void *ctx); /* true ends a ping, which then counts as answered */
+    int64_t timeout;              /* the time limit of each ping, in nanoseconds */
+    bool (*cancelled)(void *ctx); /* Returns true to abort a ping; the server counts as alive. */
     void *ctx;
 
     CURL *handle;
     CURLM *connections;
     struct curl_slist *address;
     curl_off_t bytes;
-    int64_t alive_at, ping_at, give_up_at; /* times on the monotonic clock */
+    /* These monotonic times are of the server's last sign of life, next ping and deadline. */
+    int64_t alive_at, ping_at, give_up_at;
 };
 
-/* Sends one ping, and keeps the connection. */
+/* Sends GET /ping to the server, and returns the outcome. The connection stays open for reuse. */
 enum tsm_ping tsm_liveness_ping(struct tsm_liveness *l);
 
 /* Returns true if the server is unresponsive, so that `request` must be aborted. Call it from the

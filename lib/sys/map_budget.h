@@ -18,7 +18,7 @@ struct tsm_map_budget {
     atomic_size_t mappings, copied;
 };
 
-/* This is the budget of tsm_fs_posix. A program sets its limits before it starts threads. */
+/* This limits the process's file mappings (tsm_fs_posix). Set it up before threads start. */
 extern struct tsm_map_budget tsm_process_map_budget;
 
 /* Copies a small file of `size` bytes into memory as m, to save a mapping. The size limit rises as

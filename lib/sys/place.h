@@ -10,7 +10,7 @@
 /* Works like realpath(), but the last components of the path need not exist. */
 const char *tsm_place_resolve(const char *path, struct tsm_arena *a);
 const char *tsm_place_parent(const char *path, struct tsm_arena *a); /* works like dirname() */
-/* The next two functions need resolved paths. A folder counts as within itself. */
+/* The next two functions need absolute paths without symlinks. A folder is within itself. */
 bool tsm_place_is_within(const char *path, const char *folder);
 const char *tsm_place_relative(const char *from, const char *to, struct tsm_arena *a);
 

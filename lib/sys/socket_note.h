@@ -9,11 +9,13 @@
 
 #include "sys/fs.h"
 
-/* Writes and locks PATH.path with `actual`, a socket's absolute path in a folder of its own. */
+/* Tells clients that the Unix socket expected at `path` is at `actual`, by writing and locking the
+ * file PATH.path. `actual` must be an absolute path, in a folder of its own. */
 int tsm_socket_note_post(const char *path, const char *actual, struct tsm_lock *lock,
                          struct tsm_err *err);
 void tsm_socket_note_remove(const char *path, struct tsm_lock *lock); /* accepts a zeroed lock */
-/* Returns the socket named in a valid PATH.path, or else `path`. The caller calls tsm_free(). */
+/* Returns where the Unix socket expected at `path` really is: the path in the file PATH.path, if
+ * that is trusted and locked by a server, or else `path`. Free the result with tsm_free(). */
 char *tsm_socket_note_follow(const char *path);
 
 #endif

@@ -20,7 +20,7 @@ bool tsm_remains_any(const struct tsm_reader *r, size_t key, tsm_covers_fn *cove
 /* Returns a tombstone that covers all blocks of key number `key`, whose text is `name`. */
 struct tsm_tombstone tsm_remains_cover(const struct tsm_reader *r, size_t key, struct tsm_str name);
 
-/* Items [from, to) of `all` are one key's tombstones. This is the ctx of the callback below. */
+/* Items [from, to) of `all` are one key's tombstones, as tsm_key_tombstones_cover() takes them. */
 struct tsm_key_tombstones {
     const struct tsm_tombstones *all;
     size_t from, to;

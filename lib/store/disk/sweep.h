@@ -5,9 +5,9 @@
 
 #include "meta/meta_db.h"
 
-/* Removes the folders of dropped shards that contain only ignored files, and with `all` also the
- * remnants of deleted files in other shards. Skips unreadable folders. Returns TSM_EBUSY if open
- * files still keep a folder from being removed. */
+/* Removes dropped shards' folders that hold only ignored files, such as .DS_Store or NFS's hidden
+ * files for unlinked open files. With `all`, other shards lose the latter too. Skips unreadable
+ * folders. Returns TSM_EBUSY if open files still keep a folder from being removed. */
 int tsm_data_sweep(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m, bool all,
                    struct tsm_err *err);
 

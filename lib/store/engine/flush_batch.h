@@ -11,7 +11,7 @@
 #include "store/engine/flush.h"
 #include "store/engine/flush_file.h"
 
-/* A zeroed struct is an empty batch. A batch in use must not be moved in memory. */
+/* A batch lets flushed shards share disk syncs. It starts zeroed, and must not move in memory. */
 struct tsm_flush_batch {
     struct tsm_fs unsynced; /* the flush's file operations, with fsync disabled */
     uint64_t disk;          /* the id of the batch's disk, or 0 if fd is not open */

@@ -4,11 +4,12 @@
 
 #include "store/inventory/inventory.h"
 
-/* Works like tsm_inventory_check(), but returns TSM_ECORRUPT if the journal itself is damaged. */
+/* Loads a shard's inventory (its list of expected files) into v, and marks the files that differ in
+ * `folder`. Unlike tsm_inventory_check(), returns TSM_ECORRUPT if the list itself is damaged. */
 int tsm_survey_begin(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v,
                      struct tsm_err *err);
-/* Reads a listed file and compares its digest, even if it has missed a delete. Only TSM_ECORRUPT
- * means that the file is damaged; other errors mean that the check could not be made. */
+/* Reads file f and compares its hash with the inventory's, even if f is known to lack a delete.
+ * Only TSM_ECORRUPT means damage; other errors mean that the check could not be made. */
 int tsm_survey_read(struct tsm_inventory *v, struct tsm_listed_file *f, struct tsm_err *err);
 
 #endif

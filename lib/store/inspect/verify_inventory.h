@@ -12,8 +12,9 @@ struct tsm_verify_listed {
     bool *named; /* for each file of the inventory, true if a finding has reported it */
 };
 
-/* Call these before and after the folder's other checks, so that no faulty file is reported twice.
- * Call tsm_verify_listed_end() even after an error: pass the error as rc, and it is returned. */
+/* These compare a shard's folder with its list of expected files. Call them before and after the
+ * folder's other checks, so that no faulty file is reported twice. Call tsm_verify_listed_end()
+ * even after an error: pass the error as rc, and it is returned. */
 int tsm_verify_listed_begin(struct tsm_verify_listed *l, struct tsm_verify *v, const char *folder,
                             struct tsm_err *err);
 int tsm_verify_listed_end(struct tsm_verify_listed *l, int rc, struct tsm_err *err);

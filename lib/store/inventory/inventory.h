@@ -27,7 +27,7 @@ enum tsm_listed_state {
     TSM_LISTED_MISSING,
     TSM_LISTED_CHANGED,
     TSM_LISTED_UNREADABLE,
-    TSM_LISTED_STALE, /* The data file is back, but missed deletes while it was damaged. */
+    TSM_LISTED_STALE, /* The data file was restored, but lacks deletes made while damaged. */
 };
 
 struct tsm_listed_file {
@@ -41,7 +41,7 @@ struct tsm_listed_file {
 
 enum tsm_inventory_verb { TSM_INVENTORY_FLUSH, TSM_INVENTORY_WRITE, TSM_INVENTORY_REMOVE };
 
-/* A file is pending while its edit is announced, but not yet recorded as complete. */
+/* A file is pending once the journal has the intent to write or remove it, but no outcome yet. */
 struct tsm_pending_file {
     const char *name;
     enum tsm_inventory_verb verb;
@@ -59,8 +59,8 @@ struct tsm_name_list {
 };
 void tsm_name_list_add(struct tsm_name_list *l, const char *name); /* The name is not copied. */
 
-/* A trace is a file whose change shows that influxd or an older release has worked on a shard. The
- * journal stores these numbers. */
+/* A trace is a file, such as fields.idx, whose change shows that influxd or an older tsmkit has
+ * worked on a shard. The enum's values are stored on disk, in the inventory's journal. */
 enum tsm_trace {
     TSM_TRACE_LOCK,
     TSM_TRACE_FIELDS,
@@ -87,19 +87,20 @@ struct tsm_inventory {
     struct tsm_missed_delete *missed;
     size_t nmissed, capmissed;
     struct tsm_name_list vanished; /* files that another program removed, not yet logged */
-    uint64_t traces[TSM_TRACES];   /* the digest of each trace file, or 0 if it was absent */
-    size_t bytes;                  /* the size of the journal */
-    bool torn;                     /* True if the journal's last line is incomplete. */
+    /* These are the hashes of the files that reveal other programs' work; 0 for an absent file. */
+    uint64_t traces[TSM_TRACES];
+    size_t bytes;  /* the size of the journal */
+    bool torn;     /* True if the journal's last line is incomplete. */
     bool lost;     /* True if the journal is damaged, or was recreated, and awaits a repair. */
     bool adopted;  /* True if the journal began as a folder listing, and was never rewritten. */
     bool anchored; /* The journal records a removal, so its directory entry was fsynced. */
 
     /* tsm_inventory_check() sets the following members. */
-    bool replicated; /* True on a member with peers; set only if the check found a difference. */
-    bool touched;    /* True if a replicated file was newer than the journal, and so was reread. */
+    bool replicated; /* True if the node has Raft peers; set only if the files differ. */
+    bool touched;    /* True if a replica rehashed a file that is newer than the journal. */
     size_t damaged;  /* the number of listed files that are not intact */
     struct tsm_name_list unlisted; /* files in the folder that the inventory does not accept */
-    /* journal items for other programs' changes, yet to be written */
+    /* This text, yet to be appended to the journal, accepts other programs' changes of files. */
     struct tsm_buf adoption;
     struct tsm_arena arena;
 };
@@ -116,11 +117,11 @@ int tsm_inventory_check(const struct tsm_fs *fs, const char *folder, struct tsm_
 void tsm_inventory_release(struct tsm_inventory *v);
 
 struct tsm_listed_file *tsm_inventory_find(const struct tsm_inventory *v, const char *name);
-/* Returns the listed data file or tail that matches `name` up to the dot, or NULL. */
+/* Returns v's data file, local or evicted, whose name equals `name` up to the dot, or NULL. */
 struct tsm_listed_file *tsm_inventory_data_file(const struct tsm_inventory *v, const char *name);
 /* Returns the listed tombstone file that matches `name` up to the dot, or NULL. */
 struct tsm_listed_file *tsm_inventory_tombstone(const struct tsm_inventory *v, const char *name);
-/* Returns true if `name` is a valid name for a data file, a tail or a tombstone file. */
+/* Returns true if `name` has the form of a data file's (local or evicted) or tombstone file's. */
 bool tsm_inventory_is_name(const char *name);
 bool tsm_inventory_is_tombstone(const char *name);
 /* Returns true if, going by the names, f may be the output of a compaction of the file `name`. */
@@ -142,8 +143,8 @@ struct tsm_inventory_verdict {
     char *lack; /* why the shard is incomplete or cannot be checked, or NULL; the caller frees it */
 };
 struct tsm_inventory_verdict tsm_inventory_verdict_of(const struct tsm_fs *fs, const char *folder);
-/* Reads a whole file that a check has found intact, and sets its state by the digest. A file that
- * an edit has replaced meanwhile counts as intact. Returns tsm_inventory_fault(). */
+/* Hashes all of f, unless it is already known as damaged, and updates f->state. A file that a
+ * recorded change has replaced meanwhile counts as intact. Returns TSM_ECORRUPT for damage. */
 int tsm_inventory_read_file(struct tsm_inventory *v, struct tsm_listed_file *f,
                             struct tsm_err *err);
 /* Reads the file at `path`, and stores its size and digest in f. */
@@ -156,26 +157,26 @@ struct tsm_inventory_edit {
     const struct tsm_fs *fs;
     const char *reason; /* one word that labels the edit in the journal */
     enum tsm_inventory_verb verb;
-    /* The files to change are all in one shard. A data file implies its tombstone file. */
+    /* These files, all in one shard, will change. A data file's tombstone file is included. */
     const char *const *paths;
     size_t n;
-    /* If not NULL, `source` is the temporary file that will be renamed to the only path. */
+    /* If not NULL, this temporary file will be renamed to the edit's single target file. */
     const char *source;
     bool lossy;     /* True if the edit accepts a loss of points. */
-    bool announced; /* True between tsm_inventory_announce() and tsm_inventory_record(). */
+    bool announced; /* True once the intent is journaled, until the outcome is recorded. */
     /* The remaining members are private. */
     struct tsm_inventory inventory;
     struct tsm_listed_file content;
 };
 
-/* To edit, call tsm_inventory_announce(), change the files durably, and always call
- * tsm_inventory_record() with the result so far as rc. If rc is an error, it is returned, and the
- * next tsm_inventory_lock() finds out how far the edit got. */
+/* These journal the intent to change a shard's files, and the outcome. Change the files durably in
+ * between, and always call tsm_inventory_record(), with the result so far as rc. If rc is an error,
+ * it is returned, and the next tsm_inventory_lock() finds out how far the change got. */
 int tsm_inventory_announce(struct tsm_inventory_edit *e, struct tsm_err *err);
 int tsm_inventory_record(struct tsm_inventory_edit *e, int rc, struct tsm_err *err);
-/* Announces, performs and records the rename of `temporary` to path, or the removal of path if
- * `temporary` is NULL. The caller sets e->fs and e->reason, and releases e->inventory, which stays
- * loaded for the shard's next file. */
+/* Renames `temporary` to path, or removes path if `temporary` is NULL, and journals the intent
+ * before and the outcome after. The caller sets e->fs and e->reason, and releases e->inventory,
+ * which stays loaded for the shard's next file. */
 int tsm_inventory_edit_file(struct tsm_inventory_edit *e, const char *temporary, const char *path,
                             struct tsm_err *err);
 
@@ -196,14 +197,15 @@ int tsm_inventory_miss(struct tsm_inventory *v, const struct tsm_name_list *file
                        struct tsm_str statement, struct tsm_err *err);
 /* Records that all deletes that the data file `name` had missed are now applied. */
 int tsm_inventory_caught_up(struct tsm_inventory *v, const char *name, struct tsm_err *err);
-/* Records the current state of the damaged and unlisted files as correct, and marks the inventory
- * as lossy. v must come from tsm_inventory_check(). */
+/* Accepts a loss of data: records the current state of the damaged and unexpected files as correct,
+ * and notes that points were given up. v must come from tsm_inventory_check(). */
 int tsm_inventory_accept_loss(struct tsm_inventory *v, struct tsm_err *err);
 /* Records that the journal is known to lack lines, which allows a repair to recreate it. */
 int tsm_inventory_mark_lost(struct tsm_inventory *v, struct tsm_err *err);
-/* Records that our own delete has changed influxd's WAL, so this is no external change. */
+/* Records the current state of influxd's WAL after tsmkit has deleted from it, so that a later
+ * check does not mistake this change for the work of influxd. */
 int tsm_inventory_own_traces(struct tsm_inventory *v, struct tsm_err *err);
-/* Records that the group has agreed on the shard's files, which clears v->lossy. */
+/* Clears the mark that a repair gave up points, once the replicas agree on the shard's files. */
 int tsm_inventory_confirm(struct tsm_inventory *v, struct tsm_err *err);
 
 /* Rewrites the inventory to list just these files, which need not exist yet. No flush may run in
@@ -212,7 +214,7 @@ int tsm_inventory_replace(const struct tsm_fs *fs, const char *folder, const cha
                           const struct tsm_listed_file *files, size_t n, struct tsm_err *err);
 /* Removes the inventory; call it before removing the shard's files. Needs no free disk space. */
 int tsm_inventory_drop(const struct tsm_fs *fs, const char *folder, struct tsm_err *err);
-/* Gives the journal a new id, or drops it if it cannot be written. No flush may be running. */
+/* Gives the inventory a new id, or removes it if it cannot be written. No flush may be running. */
 int tsm_inventory_change_id(struct tsm_inventory *v, struct tsm_err *err);
 /* Fsyncs the journal, and with is_new also the folders that lead to it. */
 int tsm_inventory_sync(const struct tsm_inventory *v, bool is_new, struct tsm_err *err);
@@ -228,7 +230,8 @@ int tsm_inventory_lock(const struct tsm_fs *fs, const char *folder, const char *
 int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const char *holder,
                           void (*warn)(void *ctx, const char *message), void *ctx,
                           struct tsm_err *err);
-/* Returns true if the check of v found something for tsm_inventory_recover() to record. */
+/* Returns true if the journal of the checked inventory v is missing or lags behind the folder, as
+ * after an interrupted change, new damage, or the work of another program. */
 bool tsm_inventory_needs_recovery(struct tsm_inventory *v);
 /* Returns true if the check of v found all digests known, and no unrecorded change of a file. */
 bool tsm_inventory_is_exact(struct tsm_inventory *v);
@@ -238,8 +241,8 @@ int tsm_inventory_record_digest(struct tsm_inventory *v, const struct tsm_listed
 /* Rewrites a journal that has grown long, if the lock is free. No flush may run in the shard. */
 int tsm_inventory_shorten(const struct tsm_fs *fs, const char *folder, struct tsm_err *err);
 
-/* Detects files that were lost together with their journal lines. `files` is an earlier list of the
- * shard's files. The lost ones get TSM_LISTED_MISSING, and are listed again unless dry_run. */
+/* Detects files that vanished along with their inventory records. `files` is an earlier list of the
+ * shard's files. Lost ones get TSM_LISTED_MISSING, and rejoin the inventory unless dry_run. */
 int tsm_inventory_find_lost(const struct tsm_fs *fs, const char *folder,
                             struct tsm_listed_file *files, size_t n, bool dry_run,
                             struct tsm_err *err);

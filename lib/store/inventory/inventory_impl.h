@@ -4,7 +4,7 @@
 
 #include "store/inventory/inventory.h"
 
-/* The second line of delete.lock. Releases up to 0.4.0 do not write it. */
+/* This line in delete.lock shows that the holder updates inventories, unlike tsmkit <= 0.4.0. */
 #define TSM_LOCK_MARK "\nkeeps the inventory"
 
 /* ---- inventory.c: the state ---- */
@@ -18,9 +18,9 @@ const char *tsm_inventory_sibling(struct tsm_inventory *v, const char *name, con
 const struct tsm_pending_file *tsm_inventory_pending(const struct tsm_inventory *v,
                                                      const char *name);
 bool tsm_inventory_has_missed(const struct tsm_inventory *v, const char *name);
-/* Applies the items of one journal line to v. Each item is preceded by a space. */
+/* Applies the changes in one journal line, such as " drop:NAME", to v. A space precedes each. */
 void tsm_inventory_apply(struct tsm_inventory *v, struct tsm_str items);
-/* Appends the item " VERB:NAME:SIZE:DIGEST". */
+/* Appends " VERB:NAME:SIZE:DIGEST" for file f to the journal line being built in `items`. */
 void tsm_inventory_put_file(struct tsm_buf *items, const char *verb,
                             const struct tsm_listed_file *f);
 void tsm_inventory_put_pending(struct tsm_buf *items, enum tsm_inventory_verb verb,
@@ -32,8 +32,8 @@ void tsm_inventory_put_all(struct tsm_buf *items, const struct tsm_inventory *v)
 
 /* Returns true if influxd or an older release has worked on the shard since the last edit. */
 bool tsm_inventory_has_external_change(struct tsm_inventory *v);
-/* Returns true if the check of v suggests that influxd has deleted the shard's last point: no
- * listed file is intact, and the series file, the only trace left in that case, has changed. */
+/* Returns true if influxd seems to have deleted the shard's last point: no file of the checked
+ * inventory v is intact, and influxd's series file, the only evidence left, has changed. */
 bool tsm_inventory_was_emptied(struct tsm_inventory *v);
 /* Returns true if a file that reveals other programs' work, such as fields.idx, has appeared,
  * changed or vanished since the journal recorded it. influxd's series file is not compared. */
@@ -44,7 +44,7 @@ void tsm_inventory_put_traces(struct tsm_buf *items, struct tsm_inventory *v, bo
 
 /* ---- inventory_journal.c ---- */
 
-/* Zeroes v, and sets its paths. */
+/* Zeroes v, and derives the paths of the data directory and journal from the shard's `folder`. */
 void tsm_inventory_locate(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v);
 /* Appends to `out` the lines of the journal whose checksums are valid. */
 int tsm_inventory_read_lines(const struct tsm_inventory *v, struct tsm_buf *out,
@@ -61,8 +61,8 @@ int tsm_inventory_rewrite(struct tsm_inventory *v, const char *reason, struct ts
 
 /* Returns true if `path` is a data file that is not evicted, and all its blocks decode. */
 bool tsm_inventory_is_valid_file(const struct tsm_fs *fs, const char *path);
-/* Works like tsm_inventory_check(). `external` says that another program has worked on the shard. A
- * node without peers then also compares the data files' digests, to find replaced files. */
+/* Loads a shard's inventory into v, and compares `folder` with it. If another program has worked
+ * there (`external`), a node without peers also hashes the data files, to find replaced ones. */
 int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool external,
                            struct tsm_inventory *v, struct tsm_err *err);
 /* Compares the loaded inventory v with `folder`, and marks the damage in v. A node without peers
@@ -70,7 +70,8 @@ int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool ext
  * folder's names as listed after v was loaded. */
 int tsm_inventory_check_loaded(struct tsm_inventory *v, const char *folder,
                                const struct tsm_names *entries, struct tsm_err *err);
-/* Returns v's version, and why the shard is incomplete, if it is. v's check gave rc and err. */
+/* Summarises the comparison of a shard's folder with inventory v, which ended with rc and err. The
+ * result has v's id and version, and a message if data may be missing or the check failed. */
 struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_inventory *v, int rc,
                                                  struct tsm_err *err);
 

@@ -11,7 +11,8 @@
 /* Appends a fingerprint of the history of the shard's inventory; nothing if it has none. */
 int tsm_lineage_read(const struct tsm_fs *fs, const char *folder, struct tsm_buf *out,
                      struct tsm_err *err);
-/* Returns true if recorded edits lead from `earlier` to `now`, or if `earlier` is empty. */
+/* Compares two fingerprints of the history of a shard's file list. Returns true if `now` continues
+ * the history `earlier`, with no rollback or recreation, or if `earlier` is empty. */
 bool tsm_lineage_descends(struct tsm_str now, struct tsm_str earlier);
 /* Gives a restored shard an empty inventory with the id and version in `lineage`, if any. */
 int tsm_lineage_resume(const struct tsm_fs *fs, const char *folder, struct tsm_str lineage,

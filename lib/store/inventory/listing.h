@@ -8,7 +8,7 @@
 #include "format/tsm_file.h"
 #include "store/inventory/inventory.h"
 
-/* These files accompany tails (store/disk/evict_impl.h). */
+/* These files reveal what influxd changed in a shard with files evicted to object storage. */
 #define TSM_EVICT_NOTE "evicted.note"
 #define TSM_EVICT_DELETES ".deletes"
 
@@ -16,13 +16,13 @@
 struct tsm_data_file {
     struct tsm_file_name name;
     const char *stem; /* the path without an extension */
-    char *path;       /* STEM.tsm, by which a reader also opens a tail */
-    const char *text; /* the last component of `path` */
+    char *path;       /* the path ending in .tsm; it also opens the stub of an evicted file */
+    const char *text; /* the data file's name, without its folder */
     bool canonical;   /* True if the name is spelled as tsm_file_name_format() spells it. */
     /* These say whether STEM.tsm, STEM.tsm.tail, STEM.tombstone and STEM.deletes exist. */
     bool whole, tail, tombstones, deletes;
     bool unfinished; /* True if a TSM writer's temporary file exists. */
-    uint64_t edit;   /* identifies the edit that recorded the file; 0 if none is known */
+    uint64_t edit;   /* identifies the file's record in the inventory; 0 if none is known */
 };
 
 struct tsm_shard_listing {
@@ -31,11 +31,11 @@ struct tsm_shard_listing {
     /* The data files, whole or evicted, ascend by generation and level: a later file wins. */
     const struct tsm_data_file *files;
     size_t n;
-    /* The stems are in the same order, and include those that have no data file. */
+    /* This array has one item per base name, by generation and level, even without a data file. */
     const struct tsm_data_file *stems;
     size_t nstems;
     struct tsm_names entries; /* all names in the folder, sorted by bytes */
-    bool evicted;             /* True if an entry belongs to an evicted file. */
+    bool evicted;             /* True if the folder shows a file evicted to object storage. */
     /* The checked inventory has the damage of each file, and also names the missing files. */
     struct tsm_inventory inventory;
     struct tsm_inventory_verdict verdict;
@@ -45,7 +45,7 @@ struct tsm_shard_listing {
 enum tsm_list_mode {
     TSM_LIST_UNCHECKED, /* The journal is not read, so `inventory` stays empty. */
     TSM_LIST_CHECKED,   /* Damage shows in `inventory`. A check that cannot be made is an error. */
-    TSM_LIST_VERDICT,   /* Both damage and a check that cannot be made show in `verdict`. */
+    TSM_LIST_VERDICT,   /* Damage or a failed check is no error, but a message in `verdict`. */
 };
 
 /* Lists a shard's folder, and checks it against the inventory as `mode` says. For a missing folder
@@ -59,7 +59,8 @@ const struct tsm_data_file *tsm_shard_listing_find(const struct tsm_shard_listin
 /* Searches a sorted array of n structs of `size` bytes, whose first member is their file name.
  * Returns the index of the first one with this name, or n. */
 size_t tsm_file_name_find(const void *items, size_t n, size_t size, struct tsm_file_name name);
-/* Returns false if the folder has no trace of an eviction. It costs half as much as a listing. */
+/* Returns false if no name in the shard's folder shows that a data file was evicted to object
+ * storage. This costs half as much as tsm_inventory_list(). */
 bool tsm_inventory_may_have_tails(const struct tsm_fs *fs, const char *folder);
 
 enum tsm_leftovers { TSM_LEFT_BY_FLUSH, TSM_LEFT_BY_COMPACTION, TSM_LEFT_BY_DELETE };

@@ -5,8 +5,9 @@
 
 #include "store/inventory/inventory.h"
 
-/* Works like tsm_inventory_check(). A node without peers also reads the files newer than the
- * journal or a nonzero `since`, and records those overwritten with valid files as damaged. */
+/* Loads a shard's inventory into v, and compares `folder` with it. A node without peers also hashes
+ * the files modified after the inventory or a nonzero time `since`, and records as damaged those
+ * that were overwritten with other valid data files. */
 int tsm_overwritten_check(const struct tsm_fs *fs, const char *folder, int64_t since,
                           struct tsm_inventory *v, struct tsm_err *err);
 /* Records f, whose digest did not match, as damaged if it is a valid data file, in which readers

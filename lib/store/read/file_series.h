@@ -40,7 +40,7 @@ struct tsm_series_search {
     struct tsm_str name;
     const struct tsm_wanted *wanted;
     struct tsm_period period;
-    /* The search shrinks this range to exclude the series skipped for their times. */
+    /* The search narrows this range until no series that it skipped by time has values in it. */
     struct tsm_period covered;
 };
 

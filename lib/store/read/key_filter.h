@@ -9,8 +9,8 @@
 typedef int tsm_keep_fn(void *ctx, const struct tsm_series *series, struct tsm_str field,
                         struct tsm_err *err);
 
-/* Hides the keys that keep() rejects or that lie outside s->share, and renumbers the rest. Call it
- * right after tsm_source_open(). Malformed keys stay, so that readers report them. */
+/* Hides the keys that keep() rejects or that another Raft group owns, and renumbers the rest. Call
+ * it right after tsm_source_open(). Malformed keys stay, so that readers report them. */
 int tsm_shard_filter_keys(struct tsm_shard *s, tsm_keep_fn *keep, void *ctx, struct tsm_err *err);
 
 #endif

@@ -1,4 +1,4 @@
-/* store/read/measurement_impl.h: shared by measurement.c and choice.c alone. */
+/* store/read/measurement_impl.h: the per-measurement cache of measurement.c and choice.c. */
 #ifndef TSM_STORE_MEASUREMENT_IMPL_H
 #define TSM_STORE_MEASUREMENT_IMPL_H
 

@@ -26,7 +26,7 @@ void tsm_memory_index_add(struct tsm_memory_index *x, const struct tsm_made_colu
 struct tsm_memory_view {
     struct tsm_memory_part {
         uint64_t table; /* the number of the memtable */
-        size_t cleared; /* the result of tsm_memtable_cleared() for the memtable */
+        size_t cleared; /* the number of the shard's columns discarded from the memtable */
         struct tsm_memory_index *index;
         size_t columns;
     } * parts;
@@ -38,11 +38,11 @@ struct tsm_field_group {
     const struct tsm_field_def *fields[];
 };
 
-/* An arrival is a set of columns added to a series at once. A series may have several. */
+/* An arrival names fields that a series gained at once in a memtable. It may have several. */
 struct tsm_arrival {
     const char *series;
     uint32_t length;
-    uint32_t order; /* a sequence number, which is larger for later arrivals */
+    uint32_t order; /* a sequence number, which is larger for fields that were added later */
     const struct tsm_field_group *group;
 };
 
@@ -58,15 +58,16 @@ static inline struct tsm_str tsm_arrival_series(const struct tsm_arrival *a)
 
 /* Compares two series keys in file order, as if each were followed by the field separator. */
 int tsm_series_key_order(struct tsm_str x, struct tsm_str y);
-/* Sorts arrivals by tsm_series_key_order(), keeping the order within each series. */
+/* Sorts the (series, new fields) records by series key, as in data files. The sort is stable. */
 void tsm_arrivals_sort(struct tsm_arrivals *all);
 
 /* Below, the names of measurements are escaped, as in keys. */
 
 void tsm_memory_measurements(const struct tsm_memory_view *v, tsm_text_fn *each, void *ctx);
 bool tsm_memory_has(const struct tsm_memory_view *v, struct tsm_str name);
-/* Adds a measurement's field names (with the type as `kind`) to `fields`, and its tag keys to
- * `tags`. Returns false if a series key cannot be parsed, or if `rule` may hide a series. */
+/* Adds a measurement's field names in the memtables (with the type as `kind`) to `fields`, and its
+ * tag keys to `tags`. Returns false if a series key cannot be parsed, or if the sharding `rule` may
+ * assign a series to another Raft group. */
 bool tsm_memory_names(const struct tsm_memory_view *v, struct tsm_str name,
                       const struct tsm_share_rule *rule, struct tsm_name_set *fields,
                       struct tsm_name_set *tags);
@@ -80,7 +81,8 @@ void tsm_memory_arrivals(const struct tsm_memory_view *v, struct tsm_str name, s
 int tsm_memory_select(const struct tsm_memory_view *v, struct tsm_str name,
                       const struct tsm_str *tags, size_t ntags, const struct tsm_wanted *w,
                       struct tsm_arrivals *out, struct tsm_err *err);
-/* Passes a tag's values in each memtable to each(), if set. Returns the most in one memtable. */
+/* Calls each(), unless NULL, for the values of a tag of measurement `name` in each memtable.
+ * Returns the largest number of values that any one memtable has. */
 size_t tsm_memory_values(const struct tsm_memory_view *v, struct tsm_str name, struct tsm_str tag,
                          tsm_text_fn *each, void *ctx);
 

@@ -34,9 +34,10 @@ struct tsm_series_digests {
 /* One statement may read at most this many keys to compute series digests. */
 enum { TSM_DIGESTS_BUDGET = 1 << 18 };
 
-/* Returns a daemon's cached digests, valid as long as s; thread-safe. Computing them subtracts the
- * keys read from *budget. Returns NULL if the shard has values in memory or in a WAL, too many
- * keys, a field with two types, or damage (not reported here): the caller must read the shard. */
+/* Returns the daemon's cached hashes of the shard's series, valid as long as s; thread-safe.
+ * Computing them subtracts the keys read from *budget. Returns NULL if the shard has values in
+ * memory or in a WAL, too many keys, a field with two types, or damage (not reported here): the
+ * caller must then read the shard. */
 const struct tsm_series_digests *tsm_series_digests_kept(const struct tsm_shard *s,
                                                          uint64_t *budget);
 /* Computes uncached digests, which the caller frees, and subtracts the keys read from *budget.

@@ -14,7 +14,7 @@
 struct tsm_series_list {
     atomic_uint shares;
     struct tsm_account *account; /* a cached list's memory account; NULL uses the thread's */
-    /* The next five members form the key table, which replaces the shard's own. */
+    /* The next five members locate each selected key in the shard's files or memtables. */
     size_t nkeys;
     struct tsm_place *places;
     uint32_t *first;
@@ -24,14 +24,14 @@ struct tsm_series_list {
 
     struct tsm_shard_series *series; /* the series, in the order of their keys */
     size_t nseries;
-    bool unsorted;              /* True if tsm_shard_series_sort() would reorder `series`. */
+    bool unsorted;              /* True if the series are not in the byte order of their names. */
     struct tsm_period *periods; /* for each series, a range that contains all its values; or NULL */
     struct tsm_period covered;  /* No series with values in this range was filtered out by time. */
     /* The tag index `postings`, which may be NULL, numbers series in insertion order. `positions`
      * maps these numbers to indexes in `series`, or is NULL if they are equal. */
     struct tsm_postings *postings;
     uint32_t *positions;
-    size_t *seen; /* for each memtable, the column at which tsm_memory_arrivals() resumes */
+    size_t *seen; /* for each memtable, how many of its columns the list has already examined */
     size_t nseen;
 };
 
@@ -42,11 +42,11 @@ int tsm_series_list_search(const struct tsm_shard *s, struct tsm_series_search s
 /* Lists all series in the shard's files, ignoring its memtables. The shard's key table must be
  * built, and must outlive the list. */
 struct tsm_series_list *tsm_series_list_of(const struct tsm_shard *s, struct tsm_account *account);
-/* Computes l->periods. Call it before l is shared or extended from memtables. */
+/* Computes each series' time range in the files. Call it before l is shared or extended. */
 void tsm_series_list_find_periods(struct tsm_series_list *l, const struct tsm_shard *s);
 
-/* Sorts `fresh`, and replaces *l with a list that includes its series. A reader with memtables must
- * call this or tsm_series_list_update(), even when there is nothing to add. */
+/* Replaces *l with a list that also has the memtable series in `fresh`, which gets sorted. A reader
+ * with memtables must call this or tsm_series_list_update(), even with nothing to add. */
 void tsm_series_list_add(struct tsm_series_list **l, const struct tsm_shard *s,
                          struct tsm_arrivals *fresh);
 /* Adds the memtable series that *l lacks, for one measurement or for all if name.p is NULL. Returns
@@ -55,7 +55,8 @@ void tsm_series_list_add(struct tsm_series_list **l, const struct tsm_shard *s,
 bool tsm_series_list_update(struct tsm_series_list **l, const struct tsm_shard *s,
                             struct tsm_str name);
 
-/* Returns a shallow copy of s that borrows the list's key table; `views` and `unread` are 0. */
+/* Returns a shallow copy of shard s that finds keys through the table of l, which it borrows. The
+ * copy has no views of memtable values yet (`views` is NULL), and `unread` is false. */
 struct tsm_shard tsm_series_list_shard(const struct tsm_series_list *l, const struct tsm_shard *s);
 struct tsm_series_list *tsm_series_list_share(struct tsm_series_list *l);
 void tsm_series_list_free(struct tsm_series_list *l); /* Drops a reference; l may be NULL. */
