@@ -15,7 +15,7 @@
 
 /* The state between calls of tsm_node_reclaim(), initially zeroed. */
 struct tsm_reclaiming {
-    size_t turn;     /* the member to ask next */
+    size_t turn;     /* the index of the raft member whose catalog is requested next */
     int64_t tell_at; /* the earliest monotonic time at which to log another error */
 };
 

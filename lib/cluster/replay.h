@@ -14,12 +14,12 @@
 
 #include "cluster/data_node_impl.h"
 
-/* Checks a change before it is proposed. Returns TSM_EBUSY if the change needs a snapshot first (a
- * barrier), and this node cannot take snapshots. */
+/* Checks a change before it is proposed to the raft log. Returns TSM_EBUSY if a safe replay needs a
+ * snapshot of all entries before the change, and this node cannot take snapshots. */
 int tsm_replay_admit(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err);
-/* Takes the snapshot that change c needs before it is applied, or queues one in n->owed. The
- * applier passes NULL for c before it retries an entry, which may be waiting for a queued
- * snapshot. */
+/* Takes a raft snapshot before change c is applied, if earlier log entries must never be replayed
+ * after c. If that fails, the snapshot is queued for later. Before retrying an entry, pass NULL for
+ * c: the call then waits for a queued snapshot, which may be what blocks the entry. */
 int tsm_replay_guard(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err);
 
 #endif

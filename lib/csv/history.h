@@ -4,7 +4,7 @@
  *
  * No settings are stored. The evidence is a bounded number of stored rows, which are fetched only
  * when the file leaves a doubt, and a summary of the earlier files of the same run. Without
- * evidence the file alone decides. Only the thread that settles may call these functions.
+ * evidence the file alone decides. Only the thread that finalizes parsed rows may call this code.
  */
 #ifndef TSM_CSV_HISTORY_H
 #define TSM_CSV_HISTORY_H
@@ -15,7 +15,8 @@
 /* ---- history.c ---- */
 
 struct tsm_csv_period tsm_csv_period_of(const struct tsm_points *points);
-/* Moves both ends outward by about so many nanoseconds, at most to the limits of valid times. */
+/* Returns the time range with its start about `before` nanoseconds earlier, and its end about
+ * `after` nanoseconds later, clamped to the valid timestamps. */
 struct tsm_csv_period tsm_csv_widen(struct tsm_csv_period times, double before, double after);
 /* Gets the day of the measurement's newest or oldest row, since 1970. Returns false if unknown. */
 bool tsm_csv_stored_day(const struct tsm_csv *csv, bool newest, int64_t *day);
@@ -25,7 +26,8 @@ int tsm_csv_check_history(struct tsm_csv *csv, const struct tsm_points *points,
 
 /* ---- history_scale.c, history_series.c; `times` is the range of the points, which exist ---- */
 
-/* Refuses numbers if another decimal mark or unit prefix clearly fits the stored ones better. */
+/* Fails if the points' numbers seem misread: with another decimal mark or unit prefix, they would
+ * clearly be closer to the values that the database already has. */
 int tsm_csv_check_scale(struct tsm_csv *csv, const struct tsm_points *points,
                         struct tsm_csv_period times, struct tsm_err *err);
 /* Refuses points that would overwrite those of another source, such as another station. */

@@ -3,7 +3,7 @@
  *
  * A sample of the objects is rewritten as a table, in which the CSV reader finds the time and the
  * tags. Keys may change from line to line, so all else is decided per value. As a field's first
- * value decides its type, the thread that settles also does the parsing.
+ * value decides its type, one thread parses all lines, in the order of the file.
  */
 #ifndef TSM_CSV_JSON_H
 #define TSM_CSV_JSON_H
@@ -17,20 +17,22 @@
  * libraries or of tsm-query. Returns NULL for other objects. */
 const struct tsm_jsonl_member *tsm_jsonl_own_name(struct tsm_csv *csv,
                                                   const struct tsm_jsonl_object *o);
-/* Returns the object's measurement, or an empty string. *from is its member, or NULL. */
+/* Returns the measurement name for a JSON object, or an empty string. *from is set to the JSON
+ * member that supplied the name, or to NULL if none did. */
 struct tsm_str tsm_jsonl_measurement(struct tsm_csv *csv, const struct tsm_jsonl_object *o,
                                      const struct tsm_jsonl_member **from);
-/* Looks for the time in some lines, and sets csv->table if they have one. Returns TSM_EUSAGE if the
- * times are ambiguous. */
+/* Detects which key holds the timestamp in a sample of JSON lines. If one does, stores the detected
+ * columns in csv->table. Returns TSM_EUSAGE if the times are ambiguous. */
 int tsm_jsonl_detect(struct tsm_csv *csv, struct tsm_str lines, struct tsm_err *err);
 
 /* ---- json_points.c ---- */
 
 struct tsm_jsonl *tsm_jsonl_new(struct tsm_csv *csv);
-/* Works as tsm_csv_settle(), and always takes the whole text. */
+/* Parses all JSON lines of part->text into the part's final points and rejected lines. `line` is
+ * the number of lines before the part. Returns TSM_EUSAGE for unfit options or ambiguous input. */
 int tsm_jsonl_settle(struct tsm_jsonl *j, struct tsm_csv_part *part, uint64_t line,
                      struct tsm_err *err);
-/* Reports what concerns the whole input, and frees the reader. */
+/* Reports the tags and fields that options name but no input line had, and frees the reader. */
 void tsm_jsonl_close(struct tsm_jsonl *j);
 
 #endif

@@ -13,7 +13,7 @@ enum { TSM_JSONL_DEPTH = 32 }; /* the deepest nesting of objects and arrays */
 /* The top-level objects "tags" and "fields" are sections: their keys get no prefix. */
 enum tsm_jsonl_section { TSM_JSONL_TOP, TSM_JSONL_TAGS, TSM_JSONL_FIELDS, TSM_JSONL_SECTIONS };
 
-/* A value other than null. */
+/* A member is one string, number or boolean of a flattened JSON object. Nulls are left out. */
 struct tsm_jsonl_member {
     struct tsm_str name; /* the keys and array indexes that lead to the value, joined by '_' */
     struct tsm_str text; /* a decoded string, or a number or boolean as it was written */
@@ -38,13 +38,14 @@ struct tsm_jsonl_line {
 
 /* Removes the first line from the text, and returns it without its line ending. */
 struct tsm_str tsm_jsonl_take_line(struct tsm_str *text);
-/* Replaces the contents of *line, which starts zeroed. `most` limits the number of values, unless
- * it is 0. After TSM_EPARSE the line has no objects. */
+/* Parses one line of JSON into *line, which is zeroed or has an earlier result to replace. `most`
+ * limits the number of values, unless it is 0. After TSM_EPARSE the line has no objects. */
 int tsm_jsonl_parse(struct tsm_jsonl_line *line, struct tsm_str text, size_t most,
                     struct tsm_err *err);
 void tsm_jsonl_line_release(struct tsm_jsonl_line *line);
 
-/* Both return NULL if there is no such member. The second tries the sections in their order. */
+/* These functions look up a JSON value by name, or return NULL. tsm_jsonl_get() searches one
+ * section; tsm_jsonl_find() tries the top level, then "tags", then "fields". */
 const struct tsm_jsonl_member *tsm_jsonl_get(const struct tsm_jsonl_object *o,
                                              enum tsm_jsonl_section section, struct tsm_str name);
 const struct tsm_jsonl_member *tsm_jsonl_find(const struct tsm_jsonl_object *o,

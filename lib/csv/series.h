@@ -13,7 +13,8 @@
 
 #include "csv/table.h"
 
-enum { TSM_CSV_RARE = 50 }; /* repeated times count as rare in at most one of this many rows */
+/* Rows that overwrite an earlier row may be tolerated if they are at most one in this many. */
+enum { TSM_CSV_RARE = 50 };
 
 static inline bool tsm_csv_lacks_time(const struct tsm_csv_table *t)
 {
@@ -33,7 +34,9 @@ struct tsm_csv_keys {
     const char *zone; /* a zone whose clock change explains the remaining duplicates, or NULL */
     uint32_t line;    /* the sample's line with the first row that overwrites another */
     uint32_t lines;   /* the last line of the sample that was checked for overwritten rows */
-    uint64_t shared;  /* a bit mask of the fields common to rows that form one point together */
+    /* A bit mask of the fields that occur in more than one of the rows that merge into a point,
+     * because they have the same series and time. */
+    uint64_t shared;
 };
 
 void tsm_csv_find_keys(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
@@ -49,16 +52,19 @@ const char *tsm_csv_repeating_zone(const struct tsm_csv_scan *s);
 
 /* ---- probe.c ---- */
 
-/* Appends the rows that it finds beyond the sample for a few timestamps, unless the file seems to
- * be sorted by time. `first` and `last` are the times of the sample's first and last row. */
+/* Reads scattered parts of the file beyond its first rows (the sample), and appends the rows of a
+ * few timestamps, to reveal series that share a time. Appends nothing if the file seems to be
+ * sorted by time. `first` and `last` are the times of the sample's first and last row. */
 int tsm_csv_probe(const struct tsm_csv *csv, const struct tsm_csv_table *t, int64_t first,
                   int64_t last, struct tsm_buf *rows, struct tsm_err *err);
 
 /* ---- series.c ---- */
 
-#define TSM_CSV_NUMBER_TAG "duplicate" /* numbers the rows of --duplicates keep */
+/* With --duplicates keep, this tag numbers rows of the same series and time, so all are stored. */
+#define TSM_CSV_NUMBER_TAG "duplicate"
 
-/* Sets `constant` and `label` of the columns. */
+/* Records for each field column of t the value that it has in all sample rows, if there is one, and
+ * whether that value could name a series. */
 void tsm_csv_find_constants(const struct tsm_csv *csv, struct tsm_csv_table *t,
                             struct tsm_str rows);
 /* Turns the marked columns into tags, and tells the user. */

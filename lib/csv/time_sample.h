@@ -18,7 +18,7 @@ struct tsm_csv_time_sample {
     struct tsm_csv *csv;
     struct tsm_csv_table *t;
     struct tsm_str rows;
-    size_t nrows;                  /* the number of rows that `all` describes */
+    size_t nrows;                  /* the number of rows that the column statistics cover */
     struct tsm_csv_candidate *all; /* the statistics of each column */
     unsigned trials;               /* the number of time formats tried so far */
     struct tsm_arena arena;
@@ -38,7 +38,8 @@ static inline bool tsm_csv_mostly(const struct tsm_csv_candidate *c, size_t n)
 /* ---- time_sample.c ---- */
 
 void tsm_csv_profile_columns(struct tsm_csv_time_sample *s);
-/* Returns a column's non-empty cells; for TSM_CSV_NO_COLUMN, the joined time columns. */
+/* Returns a column's non-empty cells in the sample. For TSM_CSV_NO_COLUMN, returns each row's
+ * timestamp text, which may be joined from several columns. */
 struct tsm_csv_texts tsm_csv_texts_of(struct tsm_csv_time_sample *s, size_t column);
 /* Returns true if options, annotations or stored tags give the column a role other than time. */
 bool tsm_csv_is_taken(struct tsm_csv_time_sample *s, size_t column);
@@ -63,7 +64,7 @@ bool tsm_csv_choose_by_format(struct tsm_csv_time_sample *s);
 /* Finds the time column's format, if it needs one. Without --time, adds columns with finer parts of
  * the time, such as the hour. Returns TSM_EUSAGE if the columns of --time form no time. */
 int tsm_csv_complete_time(struct tsm_csv_time_sample *s, struct tsm_err *err);
-/* Returns options to suggest that would read the column as times, or NULL. They are a guess. */
+/* Guesses command-line options that would read the column as times, for a hint; or gives NULL. */
 const char *tsm_csv_guess_format(struct tsm_csv_time_sample *s, size_t column);
 /* Returns options to suggest for columns that form a time without a year, or NULL. */
 const char *tsm_csv_guess_parts(struct tsm_csv_time_sample *s);
@@ -73,7 +74,8 @@ const char *tsm_csv_guess_parts(struct tsm_csv_time_sample *s);
 /* Decides the order of day, month and year, and the century of two-digit years. */
 int tsm_csv_decide_dates(struct tsm_csv_time_sample *s, struct tsm_csv_texts times,
                          struct tsm_err *err);
-/* Decides the unit of numeric times. `named` means an option or its name chose the time column. */
+/* Decides the unit of numeric timestamps, such as seconds. `named` is true if the time column was
+ * chosen by a command-line option or by its header. */
 int tsm_csv_decide_unit(struct tsm_csv_time_sample *s, struct tsm_csv_texts times, bool named,
                         struct tsm_err *err);
 /* Returns options to suggest that would read a column of numbers as times. */

@@ -11,7 +11,7 @@ struct tsm_csv_amount {
     char number[TSM_NUM_MAX]; /* the number as written, with its sign */
     size_t n;
     struct tsm_str unit; /* the unit's text, which points into the cell */
-    bool joined;         /* a letter follows the last digit, as it does in many names */
+    bool joined;         /* true if a letter directly follows the digits, as in 5W or an id */
 };
 
 /* A factor of 10^tens * 2^twos. */

@@ -17,15 +17,16 @@ struct tsm_edit_cell {
 
 struct tsm_edit_run {
     struct tsm_edit_cell *cells; /* the values, sorted by time */
-    size_t n, cap;               /* If cap is 0, the cells belong to another run. */
+    size_t n, cap;               /* If cap is 0, the array is borrowed and must not be freed. */
     enum tsm_type type;
     uint8_t *marks; /* flags for each cell, in the chunk's arena; or NULL */
 };
 
 struct tsm_edit_column {
     struct tsm_edit_column *next;
-    struct tsm_edit_column *target;   /* the column that the values move to, or NULL */
-    struct tsm_edit_column **targets; /* for field-to-tag, the target of each old value */
+    struct tsm_edit_column *target; /* the column that the values move to, or NULL */
+    /* For field-to-tag, the column that each old value moves to. */
+    struct tsm_edit_column **targets;
     struct tsm_str field;
     struct tsm_edit_run side[2];
 };
@@ -34,8 +35,8 @@ struct tsm_edit_series {
     struct tsm_str key; /* the series key, escaped as in line protocol */
     struct tsm_series names;
     struct tsm_edit_column *first, *last;
-    unsigned kind; /* a number that distinguishes this series' entries in the chunk's `fields` */
-    size_t stored; /* the number of this series' values that tsm_edit_match() last read */
+    unsigned kind; /* the id that, with a field name, is the hash key of a column of this series */
+    size_t stored; /* the number of this series' values found by the last read of the database */
 };
 
 /* A zeroed chunk is empty. A chunk copies all strings that are added to it. */
@@ -58,7 +59,7 @@ struct tsm_edit_series *tsm_edit_series_add(struct tsm_edit_chunk *c, struct tsm
 struct tsm_edit_column *tsm_edit_column_add(struct tsm_edit_chunk *c, struct tsm_edit_series *s,
                                             struct tsm_str field);
 
-/* Makes the run own its cells, with capacity for `more` further cells. */
+/* Makes room for `more` further values in r. A borrowed array of values is copied first. */
 void tsm_edit_run_reserve(struct tsm_edit_run *r, size_t more);
 void tsm_edit_run_add(struct tsm_edit_chunk *c, struct tsm_edit_run *r, int64_t time,
                       enum tsm_type type, union tsm_value v);

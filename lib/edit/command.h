@@ -5,7 +5,7 @@
 #include "edit/edit.h"
 #include "query/change/delete_typos.h"
 
-/* These numbers are hashed into the names of saved files, so they must not change. */
+/* These numbers are hashed into the names of tsm-edit's undo files, so they must not change. */
 enum tsm_edit_command_kind {
     TSM_EDIT_RENAME_MEASUREMENT,
     TSM_EDIT_RENAME_FIELD,
@@ -38,9 +38,9 @@ struct tsm_edit_command {
     enum tsm_type type;          /* the new type, for convert */
     struct tsm_expr *expression; /* the expression of set-field, else NULL */
     struct tsm_expr *where;      /* the whole --where condition, or NULL */
-    struct tsm_expr *filter;     /* `where` without its time range, or NULL */
-    int64_t from, to;            /* the inclusive time range of `where` */
-    /* tsm_edit_command_bind() sets the next four members. */
+    struct tsm_expr *filter;     /* the --where condition without its time range, or NULL */
+    int64_t from, to;            /* the inclusive time range that --where selects */
+    /* The row filter as query text. tsm_edit_command_bind() sets it and the next three members. */
     struct tsm_str condition;
     const struct tsm_str *inputs; /* the sorted names of the fields to read */
     size_t ninputs;               /* If this is 0, all fields are read. */

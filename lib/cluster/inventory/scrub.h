@@ -13,17 +13,18 @@
 
 #include "cluster/data_node.h"
 
-/* Runs the periodic scrub, as a thread's main function, until the node closes. */
+/* This thread function periodically reads all data files to find damage, until the node closes. */
 void *tsm_node_scrub_main(void *node);
 
 /* Reads all files of a shard, counts the damaged ones in *found, and tries once to repair them.
  * Returns TSM_ECORRUPT if damage remains, TSM_ENOTFOUND for an unknown shard, and TSM_EBUSY while
  * the files are being replaced. */
 int tsm_scrub_shard(struct tsm_data_node *n, uint64_t shard, uint64_t *found, struct tsm_err *err);
-/* Schedules a scrub and repair of the shard in the background. */
+/* Schedules a background job that reads all files of the shard, and repairs the damaged ones. */
 void tsm_scrub_shard_soon(void *node, uint64_t shard);
-/* Appends a scrub round's state as JSON (docs/format/node-requests.md). Round 0 starts a new one.
- * `member` is a raft address, or empty for this node. Returns TSM_EBUSY if it cannot be asked. */
+/* Appends the state of a check of all data files, as JSON (docs/format/node-requests.md). `round`
+ * identifies the check; 0 starts a new one. `member` is the raft address of the node to check, or
+ * empty for this node. Returns TSM_EBUSY if that node cannot be asked. */
 int tsm_scrub_poll(struct tsm_data_node *n, struct tsm_str member, uint64_t round,
                    struct tsm_buf *out, struct tsm_err *err);
 

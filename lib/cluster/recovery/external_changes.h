@@ -11,11 +11,12 @@
 struct tsm_external_changes {
     bool replaced; /* true if meta and data are copies or new, but the raft log is the original */
     bool influxd;  /* true if influxd has opened or written a shard */
-    bool one_disk; /* true if meta shared the raft log's mount, so no unmount can have hidden it */
+    /* True if the meta folder was on the raft log's mount, so no unmount can have hidden it. */
+    bool one_disk;
 };
 
-/* Records the state of the folders. Call this after importing influxd's WAL. On a full disk the
- * call removes the old record and succeeds. */
+/* Records the state of the data directory, to detect later changes by other programs. Call this
+ * after importing influxd's WAL. On a full disk the call removes the old record and succeeds. */
 int tsm_external_changes_begin(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 int tsm_external_changes_forget(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 /* Compares the folders with the recorded state. Without a record, all results are false. */

@@ -14,7 +14,7 @@ struct tsm_folders {
     const char *dir;
     bool grouped; /* The node is configured as a member of a replicated group. */
     bool repairs; /* The caller repairs or converts the raft log, and keeps meta.db as it is. */
-    bool yields;  /* A log that no longer fits the folders may be set aside. */
+    bool yields;  /* A raft log that no longer matches the data may be moved to DIR/set-aside-N. */
     bool dry_run; /* tsm_folders_reconcile() checks, but changes nothing. */
     void (*warn)(void *ctx, const char *message);
     void *ctx;
@@ -37,10 +37,10 @@ bool tsm_folders_conflict(const struct tsm_folders *f, struct tsm_err *cause);
 /* Returns TSM_EUNFLUSHED if, after a flush, a member's log still has points or statements that its
  * files lack. Only the member's group can decide whether those entries are committed. */
 int tsm_folders_check_complete(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
-/* Makes meta.db the catalog on which the log is replayed. */
+/* Makes the current meta.db the catalog from which a replay of the raft log starts. */
 int tsm_folders_adopt(const struct tsm_folders *f, struct tsm_err *err);
-/* Appends the catalog on which a log without a snapshot is replayed. Returns false if the current
- * meta.db is that catalog. */
+/* Appends the saved catalog from which a replay starts if the raft log has no snapshot. Returns
+ * false if none was saved for this data, so that the replay starts from the current meta.db. */
 bool tsm_folders_first_catalog(const struct tsm_folders *f, struct tsm_buf *out);
 
 /* Saves the catalog at startup in DIR/raft/started. Call it before applying any entry after the
@@ -53,9 +53,9 @@ bool tsm_folders_started_at(const struct tsm_fs *fs, const char *dir, uint64_t *
 /* Records a durable snapshot's index in DIR/meta, unless the node has peers. Ignores errors. */
 void tsm_folders_note_snapshot(const struct tsm_fs *fs, const char *dir, uint64_t index);
 
-/* On a node without peers, finds files of the last snapshot that have vanished along with their
- * inventory entries, warns, and lists them again. Returns their number. Shard 0 means all
- * shards. */
+/* On a node without peers, finds data files that the last raft snapshot names, but that are gone
+ * from both the disk and their shard's inventory (its list of expected files). Warns, and unless
+ * dry_run is set, adds them to that list again. Returns their number. Shard 0 means all shards. */
 size_t tsm_folders_recall(const struct tsm_folders *f, uint64_t shard, bool dry_run);
 
 #endif

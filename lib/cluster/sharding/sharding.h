@@ -31,13 +31,15 @@ struct tsm_sharding {
     struct tsm_type_guard *type_guard;
     struct tsm_reservations *reservations;
 
-    /* Whether this node has checked that it may found the metadata group, and was refused. */
+    /* has_asked is set once this node has checked whether it may create the metadata group.
+     * stranger is set if the group already exists without it; the node then refuses all
+     * requests. */
     atomic_bool has_asked, stranger;
     /* The monotonic times at which the next refused request may be logged, and at which a restored
      * metadata group began to collect the other groups' maps. */
     atomic_llong next_line, succeeds_since;
     struct tsm_job strays_thread;
-    atomic_ullong strays; /* the last count of measurements with points that belong elsewhere */
+    atomic_ullong strays; /* the last count of local measurements with other groups' points */
 };
 
 /* ---- identity.c ---- */
@@ -48,12 +50,12 @@ int tsm_node_accept(void *node, struct tsm_str addressee, const struct tsm_map_v
                     struct tsm_err *err);
 /* Returns TSM_EBUSY if the node's group was recovered or restored, and lacks the newest map. */
 int tsm_node_check_current(struct tsm_sharding *n, struct tsm_err *err);
-/* Checks that this node may act as the metadata group, whose members are `urls`. If the node is
- * empty and another of them has a group, returns TSM_ECONFLICT, and the node refuses all
- * requests. */
+/* Keeps an empty node from creating a second metadata group (the raft group that stores the cluster
+ * map). `urls` lists that group's members. If this node is empty and one of them is in another raft
+ * group, returns TSM_ECONFLICT, and the node refuses all requests from then on. */
 int tsm_node_check_founder(struct tsm_sharding *n, const char *urls, struct tsm_err *err);
-/* Checks, at the metadata group, the TSM_MAP_MEMBER edit of a node with map version `known`.
- * Returns TSM_EQUERY if that node must not become a new group. */
+/* Checks, at the metadata group, a node's request e (TSM_MAP_MEMBER) to be listed in the cluster
+ * map. `known` is that node's map version. Returns TSM_EQUERY if it must not become a new group. */
 int tsm_node_check_newcomer(struct tsm_sharding *n, const struct tsm_map_edit *e,
                             const struct tsm_map_version *known, struct tsm_err *err);
 
@@ -82,13 +84,14 @@ int tsm_successor_tell(struct tsm_sharding *n, struct tsm_buf *out, struct tsm_e
 
 /* ---- enrolment.c ---- */
 
-/* Enrols a credential in the cluster. ctx is a node of the metadata group. */
+/* Registers the hash of a secret with which a machine logs in to the cluster's nodes. ctx is the
+ * struct tsm_sharding of a node in the metadata group. */
 tsm_enrol_fn tsm_node_enrol;
 /* Revokes a credential. Returns TSM_EQUERY if no credential has this id. */
 int tsm_node_revoke(struct tsm_sharding *n, struct tsm_str id, struct tsm_err *err);
 
-/* Enrols this node with the metadata group `first`, when due. A member of that group passes NULL,
- * and needs no password. */
+/* Registers this node's login secret with the metadata group, if that is due. `first` is the client
+ * for that group. A member of that group passes NULL, and needs no password. */
 void tsm_node_keep_credential(struct tsm_sharding *n, struct tsm_target *first);
 /* Sets *is to whether `group` is the id of the metadata group, whose members `first` reaches. Needs
  * no login. *is is false if the responding member runs release 0.3.0. */
@@ -97,16 +100,16 @@ int tsm_node_find_first(struct tsm_sharding *n, uint64_t group, struct tsm_targe
 
 /* ---- placing.c ---- */
 
-/* Sets e->owners, allocated in `a`, if e places new measurements without naming a group. The log
- * entry must carry the choice, which depends on which groups are up. Returns TSM_EMOVED if a new
- * group has to report its measurements first. */
+/* Chooses the groups that will store new measurements, if the map edit e names none, and puts them
+ * in e->owners, allocated in `a`. The log entry must carry the choice, which depends on which
+ * groups are up. Returns TSM_EMOVED if a new group has to report its measurements first. */
 int tsm_node_choose_owners(struct tsm_sharding *n, struct tsm_map_edit *e, struct tsm_arena *a,
                            struct tsm_err *err);
 
 /* ---- announce.c ---- */
 
-/* Executes a change in this group. Also returns TSM_EBUSY if the change reuses a name whose drop
- * another group has not confirmed yet. */
+/* Executes a change of the catalog or a delete in this node's own raft group. Returns TSM_EBUSY if,
+ * among other causes, it reuses a name whose drop another group has not confirmed yet. */
 int tsm_node_change_here(struct tsm_sharding *n, const struct tsm_change *c, struct tsm_err *err);
 /* Sends the cluster map to the groups that have not confirmed the drop of a database or policy, or
  * with `all` to every other group, and records confirmations. Stops after about 2 seconds. */
@@ -127,9 +130,11 @@ bool tsm_follower_has_url(const struct tsm_follower *f, struct tsm_str url);
 bool tsm_follower_is_elsewhere(const struct tsm_follower *f);
 /* Returns true if the metadata group has rejected this node, as when a recovery left it out. */
 bool tsm_follower_is_refused(const struct tsm_follower *f);
-/* Adopts all changes that the metadata group has acknowledged. Returns TSM_EBUSY if it is down. */
+/* Updates this node's catalog and cluster map with all changes that the metadata group has
+ * acknowledged. Returns TSM_EBUSY if that group is down. */
 int tsm_follower_catch_up(struct tsm_follower *f, struct tsm_err *err);
-/* Asks the metadata group to edit the map. TSM_EQUERY and TSM_EMOVED are as in tsm_meta_edit(). */
+/* Asks the metadata group to edit the cluster map. Returns TSM_EQUERY if the edit is refused, or
+ * TSM_EMOVED if it is refused for now and a retry may succeed. */
 int tsm_follower_edit(struct tsm_follower *f, const struct tsm_map_edit *e, struct tsm_err *err);
 /* Executes a change. Catalog changes go to the metadata group, and this node adopts the result. */
 int tsm_node_change(void *node, const struct tsm_change *c, struct tsm_err *err);
@@ -148,8 +153,8 @@ int tsm_node_edit_map(struct tsm_sharding *n, const struct tsm_map_edit *e, stru
 
 /* ---- routing.c ---- */
 
-/* Makes n->service route requests to the owning groups; n->backend stays local to this group.
- * Requires n->follower. Call tsm_node_routing_close() even after a failure. */
+/* Makes the node's API route requests to the groups that own the data; n->backend stays local. Call
+ * tsm_follower_open() first, and tsm_node_routing_close() even after a failure. */
 int tsm_node_routing_open(struct tsm_sharding *n, const char *url, struct tsm_err *err);
 /* Stops and frees the routing. No request may be in progress. */
 void tsm_node_routing_close(struct tsm_sharding *n);
@@ -157,7 +162,7 @@ void tsm_node_routing_close(struct tsm_sharding *n);
 /* ---- type_guard.c ---- */
 
 int tsm_type_guard_open(struct tsm_sharding *n, struct tsm_type_guard **g, struct tsm_err *err);
-/* Frees the guard, which may be NULL. No write may still be waiting in it. */
+/* Frees the checker of field types, which may be NULL. No write may still be waiting for it. */
 void tsm_type_guard_close(struct tsm_type_guard *g);
 /* Checks a write's field types across groups, sets w->conflicts or w->code, and calls go_on(), at
  * once or later from the guard's thread. If g is NULL, the write passes unchecked. */
@@ -170,7 +175,8 @@ void tsm_type_guard_check(struct tsm_type_guard *g, struct tsm_write *w,
  * packed struct tsm_portion for each such measurement, with a policy only if the cluster lacks that
  * policy. Updates n->strays. Returns TSM_EBUSY if this group is not in the map. */
 int tsm_node_find_strays(struct tsm_sharding *n, struct tsm_buf *out, struct tsm_err *err);
-/* Runs tsm_node_find_strays() periodically for the status, as a thread's main function. */
+/* This thread function periodically counts, for the node's status, the measurements that have
+ * points in this group although the cluster map does not assign those points to it. */
 void *tsm_node_strays_main(void *node);
 
 #endif

@@ -11,15 +11,19 @@ struct tsm_type_check {
     const struct tsm_client_options *client;
     const struct tsm_meta *meta;
     struct tsm_split_fields fields;
-    uint8_t *types;  /* each field's existing type, or TSM_TYPE_FREE */
+    uint8_t *types;  /* each field's existing type, or TSM_TYPE_FREE if it has none yet */
     uint8_t *wanted; /* each field's existing type, or else the type that this write gives it */
-    /* For each field, a table of conflicting types in shorter shards that overlap this group's, as
-     * after a change of the shard duration. A table's p is NULL until the owning groups respond. */
+    /* For each field, the encoded time ranges within this group's shard in which other groups store
+     * another type. This occurs if their shards are shorter, as after a change of the shard
+     * duration. An element's p is NULL until the groups that own the measurement have responded. */
     struct tsm_str *rivals;
-    bool has_waited; /* true if the write has waited long enough to withdraw a just agreed type */
+    /* True if this write has been retried so often that it may remove a conflicting field type from
+     * the cluster map, even one that another write has only just recorded. */
+    bool has_waited;
 };
 
-/* Sends r to a group. Returns TSM_ENOTFOUND if it lacks the route, TSM_EBUSY for other failures. */
+/* Sends the HTTP request r to the group `to`. Returns TSM_ENOTFOUND if the responding server has no
+ * such endpoint, and TSM_EBUSY for other failures. */
 int tsm_types_ask(const struct tsm_type_check *c, const struct tsm_group_map *map,
                   const struct tsm_group_entry *to, const struct tsm_client_request *r,
                   struct tsm_err *err);
@@ -29,10 +33,10 @@ int tsm_types_newest_map(const struct tsm_type_check *c, const struct tsm_meta *
 /* Returns true if the write gives field i a type that still has to be recorded in the map. */
 bool tsm_type_is_due(const struct tsm_type_check *c, size_t i);
 
-/* Records the write's new field types of one measurement in the map. Returns TSM_ECONFLICT if a
- * field has values of another type, which is then in c->types. Returns TSM_EMOVED if another change
- * came first or its points may be in flight, and TSM_EQUERY if the metadata group cannot store
- * types. */
+/* Records in the cluster map the new field types that a write brings to measurement p. Returns
+ * TSM_ECONFLICT if a field has values of another type, which is then in c->types. Returns
+ * TSM_EMOVED (retry later) if another type change came first or its points may be in flight, and
+ * TSM_EQUERY if the metadata group cannot store types. */
 int tsm_types_record(struct tsm_type_check *c, const struct tsm_placement *p, struct tsm_err *err);
 
 #endif

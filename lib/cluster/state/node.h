@@ -17,24 +17,23 @@ struct tsm_write {
     struct tsm_write_id id;
     struct tsm_map_version map;
     struct tsm_str db, rp;
-    const struct tsm_points *points;
-    struct tsm_points
-        /* `points` refers to `owned`, to a waiting caller's points, or to the filtered `view`. */
-        owned;
+    const struct tsm_points *points; /* the points to write: owned, borrowed or a filtered view */
+    struct tsm_points owned;         /* holds the points, unless a waiting caller lends its own */
     struct tsm_points view; /* a subset of the points, which shares their fields and strings */
     struct tsm_point *kept; /* the array of points of `view`, or NULL */
     const char **conflicts; /* NULL, or for each point the reason to reject it (NULL if none) */
-    bool parsed;            /* a copy of tsm_write_to.parsed */
+    bool parsed;            /* true if the points are just as the line protocol parser made them */
     bool restores;          /* true for a restore, to which no series limit applies */
-    bool spooled;           /* true if a proxy's spool sends one or more acknowledged writes */
-    /* The write's claim on new series (cluster/cardinality/series_limit.h), or NULL. */
+    bool spooled;           /* true if a proxy resends acknowledged writes from its disk queue */
+    /* The new series that this write has reserved under the limit on series, or NULL. */
     struct tsm_series_claim *claim;
-    /* The series limit's callback (may be NULL) for a retried write, of which `more` points missed
-     * the log the first time. If exactly that many have no series, it rejects them and returns
-     * true. Otherwise it may set `cause`. The caller holds the mutex. */
+    /* This optional callback handles a retried write, of which `more` points were left out of the
+     * raft log the first time. If exactly that many belong to unknown series, it rejects them for
+     * the series limit and returns true. Otherwise it may set w->cause. The caller holds
+     * w->mutex. */
     bool (*reject_again)(struct tsm_write *w, uint64_t more);
     struct tsm_buf text;
-    size_t bytes; /* the write's share of the node's pending bytes */
+    size_t bytes; /* the bytes that this write adds to the node's total for unfinished writes */
     tsm_written_fn *done;
     void *done_ctx;
     tsm_reject_fn *reject; /* the callback for rejected points, or NULL */
@@ -58,13 +57,13 @@ void tsm_node_say(struct tsm_data_node *n, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 bool tsm_node_is_closing(struct tsm_data_node *n);
 void tsm_node_log(void *node, const char *message);
-/* Returns true on the leader. Only the leader acts on the clock; followers apply its entries. */
+/* Returns true on the raft leader. Only it starts timed work; followers apply its log entries. */
 bool tsm_node_leads(struct tsm_data_node *n);
 uint64_t tsm_node_group_id(struct tsm_data_node *n); /* Returns 0 before the node has joined. */
 /* Gets the catalog with all changes acknowledged by the group. Release *m with tsm_meta_unref(). */
 int tsm_node_read_meta(struct tsm_data_node *n, const struct tsm_meta **m, struct tsm_err *err);
-/* Waits until the active followers have applied a catalog change, and the leases on the old catalog
- * have ended (net/api/freshness.h). */
+/* Waits up to 2 seconds for the responsive followers to apply the last catalog change, and then
+ * until all leases to use a cached copy of the old catalog have ended (net/api/freshness.h). */
 void tsm_node_await_copies(struct tsm_data_node *n);
 /* On the leader, proposes the highest feature version that all members support. */
 void tsm_node_raise_level(struct tsm_data_node *n);
@@ -76,8 +75,7 @@ int tsm_data_node_flush(struct tsm_data_node *n, struct tsm_err *err);
 /* Executes a change through this group's raft log. */
 int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
                             struct tsm_err *err);
-/* Returns true if a change affects this group's points, and not the catalog shared by all
- * groups. */
+/* Returns true if a change affects this group's points, not the catalog that all groups share. */
 bool tsm_node_change_is_own(const struct tsm_change *c);
 int tsm_node_propose_edit(struct tsm_data_node *n, const struct tsm_map_edit *e,
                           struct tsm_err *err);

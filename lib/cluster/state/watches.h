@@ -6,8 +6,8 @@
  * sequence number, or has seen another entry for the same series and times. The decision is thus in
  * the log, and neither followers nor replays need a watch. Only one thread uses the watches.
  *
- * A watch with a claim makes the watches of other edits void, and optionally deletes. Followers
- * record claims as they enter their log, so a claim outlasts its term.
+ * A watch may lock its measurements (a claim), which blocks other edits, and optionally deletes.
+ * Followers record these locks as they enter their log, so a lock outlasts a change of leader.
  */
 #ifndef TSM_CLUSTER_WATCHES_H
 #define TSM_CLUSTER_WATCHES_H
@@ -19,19 +19,25 @@
 #include "query/change/claim.h"
 #include "sys/fs.h"
 
-enum { TSM_WATCHES_MOST = 32 };         /* One more watch evicts the least recently used. */
-#define TSM_WATCH_IDLE (1800 * TSM_SEC) /* A watch ends when it is unused for this long. */
+/* A node tracks conflicting writes for at most this many runs of tsm-edit. One more evicts the
+ * least recently used. */
+enum { TSM_WATCHES_MOST = 32 };
+/* A node stops tracking conflicting writes for a run of tsm-edit that is idle for this long. */
+#define TSM_WATCH_IDLE (1800 * TSM_SEC)
 
 struct tsm_watches { /* A zeroed struct has no watches. */
     uint64_t term;
     struct tsm_series_watch *all[TSM_WATCHES_MOST];
     size_t n;
-    /* Any thread sets this when a snapshot replaces entries. All watches then end. */
+    /* Any thread sets this when a raft snapshot replaces log entries. As their writes were never
+     * checked for conflicts with running edits, all watches then end. */
     atomic_bool skipped;
 };
 
-/* Encodes an entry that ends the watch `ends` and those of claim.edit, and begins the watch `id`
- * unless n is 0. Propose it only once, or a lost watch could begin again without its history. */
+/* Encodes a raft log entry that begins the watch `id`, which tracks other clients' writes to n
+ * measurements during a tsm-edit run; with n = 0 none begins. The entry ends the watch `ends`, and
+ * earlier watches of the same edit (claim.edit). Propose it only once, or a lost watch could begin
+ * again without the writes that it had seen. */
 uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_edit_claim claim,
                            struct tsm_str database, const struct tsm_str *measurements, size_t n,
                            size_t *len);
