@@ -17,8 +17,8 @@
 #include "cluster/inventory/scrub.h"
 #include "cluster/data_node.h"
 #include "cluster/recovery/folders.h"
-#include "influxql/extension.h"
 #include "influxql/parser.h"
+#include "query/expr/feature.h"
 #include "meta/dense_guard.h"
 #include "meta/meta_db.h"
 #include "net/api/api.h"
@@ -295,19 +295,19 @@ static int open_node(struct tsm_data_node_options *o, struct tsm_data_node **nod
 static void warn_of_extension(struct tsm_str database, const struct tsm_continuous *c)
 {
     struct tsm_ast ast;
-    const char *form = NULL;
+    struct tsm_feature form = {0};
     if (tsm_parse_query(c->query, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
         ast.statements->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
-        form = tsm_select_extension(ast.statements->u.continuous.select);
+        form = tsm_select_feature(ast.statements->u.continuous.select);
     tsm_ast_release(&ast);
-    if (!form)
+    if (!form.level)
         return;
     struct tsm_buf name = {0};
     tsm_quote_ident(&name, c->name);
     tsm_buf_puts(&name, " ON ");
     tsm_quote_ident(&name, database);
     say("warning: influxd cannot run the continuous query %s: it has %s", tsm_buf_cstr(&name),
-        form);
+        form.name);
     tsm_buf_release(&name);
 }
 

@@ -71,34 +71,6 @@ void tsm_select_walk(const struct tsm_select *s, bool (*visit)(void *ctx, const 
         tsm_expr_walk(s->keys[i].expr, visit, ctx);
 }
 
-static bool find_newer(void *ctx, const struct tsm_expr *e)
-{
-    const char **name = ctx;
-    if (tsm_expr_is_call(e, "increase"))
-        *name = "increase()";
-    else if (tsm_expr_is_call(e, "time_weighted_mean"))
-        *name = "time_weighted_mean()";
-    else if (tsm_expr_rounds_to_digits(e))
-        *name = "round() with digits";
-    else if (tsm_date_part_text(e))
-        *name = "date_part() compared with text";
-    return !*name;
-}
-
-const char *tsm_expr_newer_extension(const struct tsm_expr *e)
-{
-    const char *name = NULL;
-    tsm_expr_walk(e, find_newer, &name);
-    return name;
-}
-
-const char *tsm_select_newer_extension(const struct tsm_select *s)
-{
-    const char *name = NULL;
-    tsm_select_walk(s, find_newer, &name);
-    return name;
-}
-
 const char *tsm_select_older_extension(const struct tsm_select *s)
 {
     const char *name = s->joins                    ? "JOIN"
@@ -113,12 +85,6 @@ const char *tsm_select_older_extension(const struct tsm_select *s)
     for (size_t i = 0; i < s->nsources && !name; i++)
         name = s->sources[i].subquery ? tsm_select_older_extension(s->sources[i].subquery) : NULL;
     return name;
-}
-
-const char *tsm_select_extension(const struct tsm_select *s)
-{
-    const char *name = tsm_select_newer_extension(s);
-    return name ? name : tsm_select_older_extension(s);
 }
 
 static bool add_offset(const struct tsm_expr *e, int64_t sign, struct tsm_months *m)

@@ -5,12 +5,9 @@
 #include "influxql/ast.h"
 
 /* The name of one such form, for a message; NULL: there is none. NULL is allowed for e. */
-const char *tsm_expr_extension(const struct tsm_expr *e);     /* only those of the calendar */
-const char *tsm_select_extension(const struct tsm_select *s); /* also of its subqueries */
-/* Only the forms that release 0.4.0 has, and only those that it lacks. */
+const char *tsm_expr_extension(const struct tsm_expr *e); /* only those of the calendar */
+/* Names a form that release 0.4.0 added, also in subqueries. query/expr/feature.h knows all. */
 const char *tsm_select_older_extension(const struct tsm_select *s);
-const char *tsm_expr_newer_extension(const struct tsm_expr *e);
-const char *tsm_select_newer_extension(const struct tsm_select *s);
 
 /* tsm_expr_walk() over all clauses, also of subqueries. */
 void tsm_select_walk(const struct tsm_select *s, bool (*visit)(void *ctx, const struct tsm_expr *e),

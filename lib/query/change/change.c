@@ -6,6 +6,7 @@
 #include "influxql/parser.h"
 #include "meta/used_fields.h"
 #include "query/change/removal.h"
+#include "query/expr/feature.h"
 
 #include "base/banned.h"
 
@@ -123,16 +124,16 @@ int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct ts
 int tsm_change_check_proposal(const struct tsm_change *c, uint64_t level, struct tsm_err *err)
 {
     struct tsm_ast ast = {0};
-    const char *feature = NULL;
-    if (level < TSM_LEVEL_METERS && !c->map.n && tsm_parse_query(c->text, &ast, NULL) == TSM_OK &&
-        ast.nstatements == 1 && ast.statements->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
-        feature = tsm_select_newer_extension(ast.statements->u.continuous.select);
+    struct tsm_feature f = {0};
+    if (!c->map.n && tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
+        ast.statements->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
+        f = tsm_select_feature(ast.statements->u.continuous.select);
     tsm_ast_release(&ast);
-    if (!feature)
+    if (f.level <= TSM_LEVEL_EXTENSIONS || (uint64_t)f.level <= level)
         return tsm_change_check_level(c, level, err);
     return tsm_err_set(err, TSM_EQUERY,
-                       "%s needs level %d: upgrade all nodes to a release after 0.4.0 first",
-                       feature, TSM_LEVEL_METERS);
+                       "%s needs level %d: upgrade all nodes to a release after 0.%d.0 first",
+                       f.name, f.level, f.level - 1);
 }
 
 int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_map *map,

@@ -1,6 +1,7 @@
 /* query/expr/function_table.c: the table of functions. */
 #include "query/expr/function_table.h"
 
+#include "meta/level.h"
 #include "query/expr/functions.h"
 #include "base/banned.h"
 
@@ -67,10 +68,12 @@ const struct tsm_function_row tsm_function_table[TSM_FUNCTIONS] = {
     [TSM_FN_SUM_HLL] = {"sum_hll", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_STRING, ALL,
                         .carry = TSM_CARRY_NEVER},
     [TSM_FN_INCREASE] = {"increase", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, NUMBERS,
-                         .before = true, .meter = true, .carry = TSM_CARRY_ZERO},
+                         .before = true, .meter = true, .level = TSM_LEVEL_METERS,
+                         .carry = TSM_CARRY_ZERO},
     [TSM_FN_TIME_WEIGHTED_MEAN] = {"time_weighted_mean", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD,
                                    TSM_RESULT_FLOAT, NUMBERS_BOOLEANS, .before = true,
-                                   .meter = true, .carry = TSM_CARRY_NEVER},
+                                   .meter = true, .level = TSM_LEVEL_METERS,
+                                   .carry = TSM_CARRY_NEVER},
     [TSM_FN_RAW] = {"", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME, ALL, .unfilled = true},
 
 #define STREAM(fn, text, shape, type, extends, ...) \

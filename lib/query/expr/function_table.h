@@ -152,6 +152,7 @@ struct tsm_function_row {
     bool needs_hold;      /* the hold period must not be 0 */
     bool before;          /* also reads the interval before the first one of the answer */
     const char *iterator; /* its name in influxd's errors; NULL: the same name */
+    int level; /* the feature version that a continuous query needs; 0 for influxd's functions */
 
     /* With an accumulator, partial results are merged between series, threads and machines. */
     enum tsm_accumulator accumulator;

@@ -12,6 +12,8 @@
 
 #include "base/alloc.h"
 #include "influxql/extension.h"
+#include "meta/level.h"
+#include "query/expr/feature.h"
 #include "base/banned.h"
 
 struct listener {         /* to an answer */
@@ -245,7 +247,8 @@ static int ask(const struct tsm_select_source *s, struct tsm_run *r, enum tsm_qu
                   tsm_reason_of(TSM_STR(""), 0, tsm_str_of(err->msg)) == TSM_REASON_BAD_REQUEST;
     if (unread && r->formulas)
         code = tsm_needs_rows(err);
-    else if (unread && (tsm_question_is_strict(r) || tsm_expr_newer_extension(r->shape->condition)))
+    else if (unread && (tsm_question_is_strict(r) ||
+                        tsm_expr_feature(r->shape->condition).level >= TSM_LEVEL_METERS))
         code = tsm_err_set(err, TSM_EQUERY,
                            "this query needs a release after 0.4.0 on all nodes that have the "
                            "measurement: upgrade them");

@@ -1,0 +1,46 @@
+/* query/expr/feature.c: finds the newest extension of InfluxQL that a SELECT uses. */
+#include "query/expr/feature.h"
+
+#include <stdio.h>
+
+#include "influxql/extension.h"
+#include "meta/level.h"
+#include "query/expr/function_table.h"
+#include "base/banned.h"
+
+static void need(struct tsm_feature *f, int level, const char *name, const char *suffix)
+{
+    if (!name || level <= f->level)
+        return;
+    f->level = level;
+    snprintf(f->name, sizeof f->name, "%s%s", name, suffix);
+}
+
+static bool check_node(void *f, const struct tsm_expr *e)
+{
+    enum tsm_function fn = e->kind == TSM_EXPR_CALL ? tsm_function_find(e->u.call.name)
+                                                    : TSM_FUNCTIONS;
+    if (fn != TSM_FUNCTIONS)
+        need(f, tsm_function_row(fn)->level, tsm_function_name(fn), "()");
+    if (tsm_expr_rounds_to_digits(e))
+        need(f, TSM_LEVEL_METERS, "round() with digits", "");
+    if (tsm_date_part_text(e))
+        need(f, TSM_LEVEL_METERS, "date_part() compared with text", "");
+    return true;
+}
+
+struct tsm_feature tsm_expr_feature(const struct tsm_expr *e)
+{
+    struct tsm_feature f = {0};
+    need(&f, TSM_LEVEL_EXTENSIONS, tsm_expr_extension(e), "");
+    tsm_expr_walk(e, check_node, &f);
+    return f;
+}
+
+struct tsm_feature tsm_select_feature(const struct tsm_select *s)
+{
+    struct tsm_feature f = {0};
+    need(&f, TSM_LEVEL_EXTENSIONS, tsm_select_older_extension(s), "");
+    tsm_select_walk(s, check_node, &f);
+    return f;
+}
