@@ -5,7 +5,7 @@
 #include "edit/edit.h"
 #include "query/change/delete_typos.h"
 
-/* These numbers are hashed into the names of tsm-edit's undo files, so they must not change. */
+/* These numbers are hashed into the names of tsm-edit's saved files, so they must not change. */
 enum tsm_edit_command_kind {
     TSM_EDIT_RENAME_MEASUREMENT,
     TSM_EDIT_RENAME_FIELD,

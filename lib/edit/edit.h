@@ -1,10 +1,9 @@
 /*
  * edit/edit.h: renames, retags and converts stored points, and takes that back.
  *
- * An edit has two halves. gather.c reads and checks all old points, and saves them in an undo file.
+ * An edit has two halves. gather.c reads and checks all old points, and saves them in a saved file.
  * apply.c changes the database from that file alone, so it can be repeated, and run backwards.
  * Both work on chunks: some series and times of one shard, whose new values go to one shard, too.
- * The manual calls the undo file the "saved file".
  */
 #ifndef TSM_EDIT_EDIT_H
 #define TSM_EDIT_EDIT_H
@@ -23,14 +22,14 @@ struct tsm_edit_arguments {
 
 struct tsm_edit_options {
     const struct tsm_fs *fs;
-    const char *file;  /* the undo file's path; NULL chooses one in the current folder */
-    const char *place; /* the edited directory or server, hashed into the default undo file name */
-    const char *links; /* the folder with symbolic links to the undo files of edits, or NULL */
+    const char *file;  /* the saved file's path; NULL chooses one in the current folder */
+    const char *place; /* the edited directory or server, hashed into the default saved file name */
+    const char *links; /* the folder with symbolic links to the saved files of edits, or NULL */
     bool shared;       /* Other clients can write during the edit. */
     bool dry_run, skip_expired;
     bool again;                 /* set-field may be applied to its own earlier results. */
     bool ignore_deletes;        /* convert continues even if it may restore deleted values. */
-    struct tsm_reserve reserve; /* the space to leave free on the undo file's disk */
+    struct tsm_reserve reserve; /* the space to leave free on the saved file's disk */
     uint64_t memory;            /* the memory limit for the values processed at once, in bytes */
     unsigned jobs;              /* the number of threads, at least 1 */
     int64_t (*now)(void);       /* the clock, normally tsm_now */
@@ -53,11 +52,11 @@ struct tsm_edit_result {
      * interrupted, without knowing whether another client had deleted them meanwhile. */
     uint64_t blind;
     uint64_t left;          /* values that still have the old name or type afterwards */
-    uint64_t saved_bytes;   /* the approximate size of a new undo file, also in a dry run */
+    uint64_t saved_bytes;   /* the approximate size of a new saved file, also in a dry run */
     bool repeated;          /* An earlier run has finished the same command. */
     bool unfinished;        /* An error has left the database partly changed. */
     bool undoing;           /* An undo is unfinished, so only an undo can continue. */
-    struct tsm_buf file;    /* the path of the undo file, which has the old values; or empty */
+    struct tsm_buf file;    /* the path of the saved file, which has the old values; or empty */
     struct tsm_buf samples; /* a dry run's old lines after "- ", and new ones after "+ " */
 };
 
@@ -72,7 +71,7 @@ int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_argum
 /* Undoes the edit that is saved in opt->file, even an unfinished one. */
 int tsm_edit_undo(const struct tsm_edit_store *store, const struct tsm_edit_options *opt,
                   struct tsm_edit_result *result, struct tsm_err *err);
-/* Appends the name of the database whose edit is recorded in the undo file opt->file. */
+/* Appends the name of the database whose edit is recorded in the saved file opt->file. */
 int tsm_edit_database(const struct tsm_edit_options *opt, struct tsm_buf *name,
                       struct tsm_err *err);
 

@@ -67,12 +67,12 @@ static inline int tsm_edit_end_watch(const struct tsm_editor *e, struct tsm_err 
     return e->store->watch(e->store->ctx, NULL, 0, none, err);
 }
 
-/* Empties the edit's undo file, and writes the command's arguments r to it (request.c). */
+/* Empties the edit's saved file, and writes the command's arguments r to it (request.c). */
 int tsm_edit_begin_file(struct tsm_editor *e, const struct tsm_edit_arguments *r,
                         struct tsm_err *err);
-/* Returns the command's arguments as recorded in the undo file s, which owns their strings. */
+/* Returns the command's arguments as recorded in the saved file s, which owns their strings. */
 struct tsm_edit_arguments tsm_edit_saved_request(struct tsm_edit_saved *s);
-/* Verifies the edit's undo file, and loads the command and start time that it records into e. */
+/* Verifies the edit's saved file, and loads the command and start time that it records into e. */
 int tsm_edit_adopt_file(struct tsm_editor *e, struct tsm_err *err);
 
 /* Reads and checks the points to edit and, except in a dry run, saves them for undo (gather.c). */
@@ -82,17 +82,17 @@ int tsm_edit_prepare(const struct tsm_editor *e, struct tsm_edit_plan plan, stru
 /* Counts the values that still have the old name or type, in e->result->left. */
 int tsm_edit_count_left(struct tsm_editor *e, struct tsm_err *err);
 
-/* Executes (TSM_AFTER) or undoes (TSM_BEFORE) the edit in e's verified undo file (apply.c). */
+/* Executes (TSM_AFTER) or undoes (TSM_BEFORE) the edit in e's verified saved file (apply.c). */
 int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *err);
 /* Returns 1 if the database has any of the edit's old (TSM_BEFORE) or new (TSM_AFTER) values, 0 if
  * it has none, or a negative error. */
 int tsm_edit_find(struct tsm_editor *e, enum tsm_edit_side side, struct tsm_err *err);
-/* Returns how many values the edit changes in the batches [begin, end) of its undo file. */
+/* Returns how many values the edit changes in the batches [begin, end) of its saved file. */
 uint64_t tsm_edit_count(const struct tsm_editor *e, size_t begin, size_t end);
 /* Returns TSM_ECONFLICT if newer values keep a field from getting its old type back. */
 int tsm_edit_check_undo(struct tsm_editor *e, struct tsm_err *err);
 
-/* Returns true if the database may still hold values written by the edit whose undo file is s: the
+/* Returns true if the database may still hold values written by the edit whose saved file is s: the
  * edit is not undone, or the undo skipped values that had been changed or moved since. */
 static inline bool tsm_edit_leaves_values(const struct tsm_edit_saved *s)
 {
@@ -106,10 +106,10 @@ struct tsm_edit_earlier {
     struct tsm_str measurement, field; /* the edit's source; an empty field means all fields */
     /* This earlier edit may have left values in the field and time range of the new edit. */
     bool overlaps;
-    /* the earlier edit's state; until its undo file is opened, it has only store, opt and start */
+    /* the earlier edit's state; until its saved file is opened, it has only store, opt and start */
     struct tsm_editor edit;
 };
-/* Opens and verifies the undo file of the earlier edit x, unless it is open (results.c). */
+/* Opens and verifies the saved file of the earlier edit x, unless it is open (results.c). */
 int tsm_edit_open_earlier(struct tsm_edit_earlier *x, struct tsm_err *err);
 
 /* Returns true if x may have moved values that were put into this field at the time `since`. */

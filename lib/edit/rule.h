@@ -1,5 +1,5 @@
 /* edit/rule.h: applies an edit command to a chunk (a batch of points) in memory. It does not read
- * the database, so a chunk that is reloaded from the undo file always gives the same result. */
+ * the database, so a chunk that is reloaded from the saved file always gives the same result. */
 #ifndef TSM_EDIT_RULE_H
 #define TSM_EDIT_RULE_H
 

@@ -1,7 +1,7 @@
 /* store/inventory/overwritten.h: detects listed data files that were overwritten with other valid
  * data files, which readers would accept without an error. */
-#ifndef TSM_STORE_DISK_OVERWRITTEN_H
-#define TSM_STORE_DISK_OVERWRITTEN_H
+#ifndef TSM_STORE_INVENTORY_OVERWRITTEN_H
+#define TSM_STORE_INVENTORY_OVERWRITTEN_H
 
 #include "store/inventory/inventory.h"
 
