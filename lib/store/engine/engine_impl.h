@@ -264,9 +264,9 @@ int tsm_engine_open_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
 /* tsm_evict_settle() for the shards of a policy, at the start of an engine with readers. A shard
  * that fails is reported, and is neither read nor written until it is settled. */
 void tsm_engine_settle(struct tsm_engine *e, struct tsm_str db, const struct tsm_rp *rp);
-/* Makes sure that the next shard id has no files in policy p. Call it before adding a shard. */
+/* Keeps unknown files out of the next shard of p, for [start, end). Call it before adding one. */
 int tsm_engine_prepare_new_shard(struct tsm_engine *e, const struct tsm_engine_policy *p,
-                                 struct tsm_err *err);
+                                 int64_t start, int64_t end, struct tsm_err *err);
 /* Finds the shard for time t. Opens it when needed, and writes what influxd left in its log to
  * files. It becomes the current shard of the policy. */
 int tsm_engine_find_shard(struct tsm_engine *e, struct tsm_engine_policy *p, int64_t t,

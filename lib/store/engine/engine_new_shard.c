@@ -13,7 +13,7 @@
 #include "base/time.h"
 #include "format/influx_wal.h"
 #include "format/wal.h"
-#include "store/inventory/inventory.h"
+#include "store/inventory/listing.h"
 #include "base/banned.h"
 
 enum { JOURNAL, DATA, WAL, PARTS };
@@ -40,6 +40,24 @@ static bool is_occupied(const struct tsm_engine *e, const struct tsm_engine_poli
            e->fs->list(e->fs->ctx, paths[WAL], is_shard_file, NULL) > 0;
 }
 
+/* Returns true if no daemon can have written these files for a shard of the times [start, end). A
+ * daemon writes no WAL segments. A file that does not open is left for the shard to report. */
+static bool is_foreign(const struct tsm_fs *fs, const char *paths[PARTS], int64_t start,
+                       int64_t end)
+{
+    struct tsm_shard_listing l;
+    (void)tsm_inventory_list(fs, paths[DATA], TSM_LIST_UNCHECKED, &l, NULL);
+    bool is = !l.n && fs->list(fs->ctx, paths[WAL], is_shard_file, NULL) > 0;
+    for (size_t i = 0; i < l.n && !is; i++) {
+        struct tsm_reader *r = NULL;
+        is = tsm_reader_open_bare(fs, l.files[i].path, &r, NULL) == TSM_OK && r->nkeys &&
+             (r->tmin < start || r->tmax >= end);
+        tsm_reader_close(r);
+    }
+    tsm_shard_listing_release(&l);
+    return is;
+}
+
 /* Moves a journal or folder into raft/found, or renames it in place if it is on another disk. */
 static int set_aside(struct tsm_engine *e, const char *path, const char *top, struct tsm_arena *a,
                      struct tsm_err *err)
@@ -60,7 +78,7 @@ static int set_aside(struct tsm_engine *e, const char *path, const char *top, st
 }
 
 int tsm_engine_prepare_new_shard(struct tsm_engine *e, const struct tsm_engine_policy *p,
-                                 struct tsm_err *err)
+                                 int64_t start, int64_t end, struct tsm_err *err)
 {
     struct tsm_arena a = {0};
     const char *paths[PARTS];
@@ -68,9 +86,10 @@ int tsm_engine_prepare_new_shard(struct tsm_engine *e, const struct tsm_engine_p
     if (!e->daemon && is_occupied(e, p, &a, paths))
         rc = tsm_err_set(err, TSM_EIO, "put back the newer meta.db, or move away %s, %s and %s",
                          paths[DATA], paths[WAL], paths[JOURNAL]);
-    /* A replay creates shards a second time, and then meets their own files. */
-    bool replays = !atomic_load(&e->started) || e->meta.max_shard_id < e->max_shard_id_seen;
-    if (e->daemon && !replays && is_occupied(e, p, &a, paths))
+    /* A replay creates shards a second time, and then meets their own files. The catalog had
+     * their ids, unless an interrupted start has rolled it back. So at a start the files decide. */
+    if (e->daemon && e->meta.max_shard_id >= e->max_shard_id_seen && is_occupied(e, p, &a, paths) &&
+        (atomic_load(&e->started) || is_foreign(e->fs, paths, start, end)))
         for (int i = 0; i < PARTS && rc == TSM_OK; i++)
             rc = tsm_fs_exists(e->fs, paths[i]) ? set_aside(e, paths[i], tops[i], &a, err) : TSM_OK;
     tsm_arena_release(&a);

@@ -2,6 +2,7 @@
 #include "store/engine/engine_impl.h"
 
 #include "base/alloc.h"
+#include "base/time.h"
 #include "meta/meta_agreed.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
@@ -334,7 +335,12 @@ int tsm_engine_find_shard(struct tsm_engine *e, struct tsm_engine_policy *p, int
                            p->rp.p);
     struct tsm_shard_group *g = tsm_rp_group_at(rp, t);
     if (!g || !g->nshards) {
-        int prepared = tsm_engine_prepare_new_shard(e, p, err);
+        int64_t width = rp->shard_group_duration, start = tsm_time_truncate(t, width);
+        int64_t end = t > INT64_MAX - width ? INT64_MAX : tsm_time_truncate(t + width, width);
+        if (!e->overlap)
+            tsm_rp_group_range(rp, t, &start, &end);
+        int prepared = tsm_engine_prepare_new_shard(e, p, g ? g->start : start, g ? g->end : end,
+                                                    err);
         if (prepared != TSM_OK)
             return prepared;
         g = create_shard(e, rp, g, t);

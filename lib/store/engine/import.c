@@ -46,11 +46,13 @@ static int enter_shard(struct import *im, int64_t t, struct tsm_err *err)
         return TSM_OK;
     struct tsm_rp *rp = tsm_meta_rp(tsm_meta_database(&e->meta, p->db), p->rp);
     if (!tsm_rp_group_at(rp, t)) {
-        int rc = tsm_engine_prepare_new_shard(e, p, err);
+        int64_t start = im->record.tmin;
+        tsm_rp_group_range(rp, t, &start, &end);
+        int rc = tsm_engine_prepare_new_shard(e, p, start, end, err);
         if (rc != TSM_OK)
             return rc;
         pthread_mutex_lock(&e->meta_mutex);
-        tsm_meta_add_group_within(&e->meta, rp, t, im->record.tmin, end);
+        tsm_meta_add_group_within(&e->meta, rp, t, start, end);
         e->meta_changed = true;
         e->meta_version++;
         pthread_mutex_unlock(&e->meta_mutex);
