@@ -17,16 +17,16 @@
 
 struct printing {
     struct tsm_inspect *in;
+    const struct tsm_verify *v;
     bool failed;      /* stdout */
     uint64_t *shards; /* with findings in the present operand */
     size_t n, cap;
 };
 
-/* A finding in a shard begins with the path of its folder, its inventory or one of its files. */
-static void note_shard(struct printing *p, const char *line)
+/* Remembers the shard, if `path` is a shard's folder or one of its files. */
+static void note_shard(struct printing *p, const char *path)
 {
-    const char *end = strstr(line, ": ");
-    char *given = tsm_strndup(line, end ? (size_t)(end - line) : 0), *real = realpath(given, NULL);
+    char *given = tsm_strdup(path), *real = realpath(given, NULL);
     char *paths[] = {given, real};
     uint64_t shard;
     bool found = false;
@@ -67,7 +67,8 @@ static int print_finding(void *ctx, enum tsm_finding kind, const char *line, str
         tsm_inspect_say(p->in, "note: %s", line);
         return TSM_OK;
     }
-    note_shard(p, line);
+    if (p->v->path)
+        note_shard(p, p->v->path);
     if (kind == TSM_FINDING_UNREADABLE) {
         tsm_complain(p->in->program, "%s", line);
         return TSM_OK;
@@ -136,6 +137,7 @@ int tsm_inspect_verify(struct tsm_inspect *in, int *status, struct tsm_err *err)
         .report = print_finding,
         .ctx = &p,
     };
+    p.v = &v;
     bool partial = false;
     tsm_inspect_try_settle(in, true);
     for (size_t i = 0; i < in->noperands; i++) {
@@ -155,7 +157,7 @@ int tsm_inspect_verify(struct tsm_inspect *in, int *status, struct tsm_err *err)
         if (r == TSM_OK && tsm_is_data_dir(in->fs, in->operands[i]))
             r = tsm_raft_verify(&v, in->operands[i], &failure);
         tsm_free(p.shards);
-        p = (struct printing){.in = in, .failed = p.failed};
+        p = (struct printing){.in = in, .v = &v, .failed = p.failed};
         if (p.failed || r == TSM_EUSAGE)
             return tsm_err_set(err, r == TSM_OK ? TSM_EIO : r, "%s", failure.msg);
         if (r != TSM_OK) { /* the other operands are verified all the same */

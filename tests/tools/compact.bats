@@ -286,6 +286,17 @@ END
     [ -z "$(find "$shard" -name '*.tmp')" ]
 }
 
+@test "two inputs with damaged blocks are each named once, and both are left" {
+    files 6
+    for file in "$shard"/00000000{3,4}-000000001.tsm; do
+        printf 'XXXX' | dd of="$file" bs=1 seek=5 conv=notrunc status=none
+    done
+    run -5 timeout 60 tsm-compact --cold 0
+    [ "$(grep -c '03-000000001.tsm.*checksum mismatch' <<<"$output")" = 1 ]
+    [ "$(grep -c '04-000000001.tsm.*checksum mismatch' <<<"$output")" = 1 ]
+    [ "$(names | wc -l)" = 4 ]
+}
+
 @test "a move is outdated when a delete has come since its plan" {
     no_daemon "it renames a file by hand"
     rows 0 200 | tsm-ingest -b db

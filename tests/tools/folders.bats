@@ -113,6 +113,26 @@ put_back() {
     [ "$(grep value found)" = 'm value=8i 1000000000000000' ]
 }
 
+@test "a replay moves the files of another time range, and a WAL, out of a new shard's way" {
+    echo 'm value=8i 1000000000000000' | tsm-ingest -q -d other -b x
+    ingest x 1
+    serve
+    printf 'm value=%s\n' '2i 2000000000000000' '3i 3000000000000000' | tsm-ingest -q -d node0 -b x
+    crash 0
+    # The kill came after the write was logged, and before it created shards 2 and 3.
+    rm -rf node0/{data,meta/inventory}/x/autogen/{2,3}
+    cp -a other/data/x/autogen/1 node0/data/x/autogen/2
+    cp other/meta/inventory/x/autogen/1 node0/meta/inventory/x/autogen/2
+    mkdir -p node0/wal/x/autogen/3
+    echo unknown >node0/wal/x/autogen/3/_00001.wal
+    serve
+    [ "$(values x)" = 1,2,3 ]
+    stop 0
+    tsm-inspect verify -q node0
+    tsm-inspect export node0/raft/found/data/2.unknown-* | grep value=8i
+    grep unknown node0/raft/found/wal/3.unknown-*/_00001.wal
+}
+
 @test "a member with an unknown folder gives a new shard the same id as the others" {
     echo 'm value=8i 8' | tsm-ingest -q -d other -b x
     start_group
@@ -418,4 +438,12 @@ unpack_in_place() {
     put_back copy
     run -5 tsm-inspect verify node0
     [[ $output == *'the file is missing'* ]]
+}
+
+@test "verify reports a missing file whose name occurs in the text of another finding" {
+    for t in 1 2; do echo "000000002-000000001.tsm v=1 $t" | tsm-ingest -q -d d -b x; done
+    rm d/data/x/autogen/1/000000002-000000001.tsm
+    printf X | dd of=d/data/x/autogen/1/000000001-000000001.tsm bs=1 seek=14 conv=notrunc
+    run -5 --separate-stderr tsm-inspect verify d
+    [[ ${#lines[@]} = 2 && ${lines[1]} == */000000002-000000001.tsm:*missing* ]]
 }

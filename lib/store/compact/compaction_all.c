@@ -1,9 +1,9 @@
 /* store/compact/compaction_all.c: all compactions of a shard. */
 #include "store/compact/compaction_all.h"
 
-#include <string.h>
-
 #include "base/alloc.h"
+#include "format/file_verify.h"
+#include "store/inventory/listing.h"
 #include "base/banned.h"
 
 /* Files that a plan is made around: those that turned out to be damaged, or in whose compaction
@@ -19,19 +19,38 @@ static void avoid(struct avoided *a, struct tsm_file_name name)
     a->names[a->n++] = name;
 }
 
-/* The inputs that the message names, or all of them. */
-static void avoid_inputs(struct avoided *a, const struct tsm_compaction *item, int code,
-                         const struct tsm_err *err)
+static bool is_damaged(struct tsm_shard_listing *l, const struct tsm_data_file *f,
+                       struct tsm_err *err)
 {
-    size_t before = a->n;
-    for (size_t i = 0; i < item->ninputs && code == TSM_ECORRUPT; i++) {
-        char name[TSM_NAME_MAX];
-        tsm_file_name_format(name, item->inputs[i], ".");
-        if (strstr(err->msg, name))
-            avoid(a, item->inputs[i]);
-    }
-    for (size_t i = 0; i < item->ninputs && a->n == before; i++)
-        avoid(a, item->inputs[i]);
+    struct tsm_listed_file *listed = tsm_inventory_find(&l->inventory, f->text);
+    int rc = tsm_file_first_fault(l->fs, f->path, TSM_VERIFY_VALUES, err);
+    if (rc == TSM_OK && listed && listed->digest)
+        rc = tsm_inventory_read_file(&l->inventory, listed, err);
+    return rc == TSM_ECORRUPT;
+}
+
+/* Reports a failed compaction, and avoids its damaged inputs, or all inputs if none is damaged. */
+static void avoid_inputs(const struct tsm_compaction_all *a, struct avoided *avoided,
+                         const struct tsm_compaction *item, int code, const struct tsm_err *cause)
+{
+    struct tsm_shard_listing l = {0};
+    struct tsm_err *faults = tsm_calloc(item->ninputs + 1, sizeof *faults);
+    size_t n = 0;
+    if (code == TSM_ECORRUPT &&
+        tsm_inventory_list(a->fs, a->dir, TSM_LIST_CHECKED, &l, NULL) == TSM_OK)
+        for (size_t i = 0; i < item->ninputs && !a->stop(a->ctx); i++) {
+            const struct tsm_data_file *f = tsm_shard_listing_find(&l, item->inputs[i]);
+            if (f && is_damaged(&l, f, &faults[n])) {
+                avoid(avoided, f->name);
+                n++;
+            }
+        }
+    for (size_t i = 0; i < item->ninputs && !n; i++)
+        avoid(avoided, item->inputs[i]);
+    for (size_t i = 0; a->failed && (i == 0 || i < n); i++)
+        a->failed(a->ctx, code, n > 1 ? &faults[i] : cause); /* The cause names only one file. */
+    tsm_free(faults);
+    tsm_shard_listing_release(&l);
 }
 
 /* *any: whether something has been done. The error is one that ends everything. */
@@ -47,9 +66,7 @@ static int run_plan(struct tsm_compaction_all *a, const struct tsm_compactions *
         }
         if (rc == TSM_ESTOP)
             return tsm_err_set(err, rc, "%s", cause.msg);
-        if (a->failed)
-            a->failed(a->ctx, rc, &cause);
-        avoid_inputs(avoided, &plan->items[i], rc, &cause);
+        avoid_inputs(a, avoided, &plan->items[i], rc, &cause);
     }
     return TSM_OK;
 }

@@ -23,10 +23,11 @@
 #define ADDED ".added" /* the operator's mark on the first file that influxd has added */
 
 struct findings {
-    size_t first;                      /* whole files from this name on are renamed; n: none */
-    const struct tsm_data_file *bare;  /* a tail whose tombstones are gone, or NULL */
-    const struct tsm_data_file *mixed; /* its tombstones may be of either twin, or NULL */
-    bool twins;                        /* some name has a tail and a whole file */
+    size_t first;                          /* whole files from this name on are renamed; n: none */
+    const struct tsm_data_file *bare;      /* a tail whose tombstones are gone, or NULL */
+    const struct tsm_data_file *mixed;     /* its tombstones may be of either twin, or NULL */
+    const struct tsm_data_file *unordered; /* It may be older or newer than the tails. */
+    bool twins;                            /* some name has a tail and a whole file */
 };
 
 static int stat_of(const struct tsm_evict_shard *s, const char *path, struct tsm_fs_stat *st,
@@ -172,8 +173,8 @@ static int find_added(struct tsm_evict_shard *s, struct findings *found, struct 
             break;
         if (f < s->last_tail && (noted || mark < s->n))
             found->first = i;
-        else if (f < s->last_tail)
-            rc = check_order_is_moot(s, f, err);
+        else if (f < s->last_tail && (rc = check_order_is_moot(s, f, err)) == TSM_ECORRUPT)
+            found->unordered = f;
     }
     tsm_buf_release(&note);
     return rc;
@@ -224,6 +225,12 @@ int tsm_evict_list(const struct tsm_fs *fs, const char *shard_dir, enum tsm_list
         return rc;
     tsm_evict_shard_init(&s, fs, shard_dir, out);
     rc = examine(&s, &found, err);
+    const struct tsm_data_file *deletes = found.mixed || found.first < s.n ? found.mixed
+                                                                           : found.bare;
+    if (rc == TSM_OK && deletes)
+        out->conflict = tsm_arena_printf(&out->arena, "%s.tombstone", deletes->stem);
+    else if (found.unordered || (rc == TSM_OK && found.first < s.n))
+        out->conflict = found.unordered ? found.unordered->path : s.names[found.first].path;
     if (rc == TSM_OK && found.mixed)
         rc = refuse_mixed(found.mixed, err);
     else if (rc == TSM_OK && found.first < s.n)

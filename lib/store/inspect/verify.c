@@ -62,6 +62,8 @@ static int verify_tombstone(struct tsm_verify *v, const char *path, struct tsm_e
     struct tsm_err failure;
     v->stats.tombstones++;
     int r = tsm_file_first_fault(v->fs, path, TSM_VERIFY_TOMBSTONES, &failure);
+    if (r != TSM_OK)
+        tsm_verify_mark_reported(v, path);
     return r == TSM_OK ? TSM_OK : tsm_verify_failure(v, &failure, err);
 }
 
@@ -140,7 +142,10 @@ static int check_times(struct tsm_verify *v, const struct tsm_reader *r, const s
 struct file_set {
     struct tsm_reader **files;
     size_t nfiles;
-    struct tsm_err *failures;
+    struct unopened {
+        char *path;
+        struct tsm_err cause;
+    } * failures;
     size_t nfailures, capfailures;
     bool vanished; /* a listed file is gone: a compaction replaced it */
 };
@@ -149,6 +154,8 @@ static void release_set(struct file_set *s)
 {
     for (size_t i = 0; i < s->nfiles; i++)
         tsm_reader_close(s->files[i]);
+    for (size_t i = 0; i < s->nfailures; i++)
+        tsm_free(s->failures[i].path);
     tsm_free(s->files);
     tsm_free(s->failures);
     *s = (struct file_set){0};
@@ -167,7 +174,7 @@ static void open_file(struct tsm_verify *v, const char *path, struct file_set *s
     tsm_reader_close(s->files[s->nfiles]);
     s->vanished |= r == TSM_ENOTFOUND;
     TSM_GROW(s->failures, s->nfailures + 1, s->capfailures);
-    s->failures[s->nfailures++] = failure;
+    s->failures[s->nfailures++] = (struct unopened){tsm_strdup(path), failure};
 }
 
 static void open_all(struct tsm_verify *v, const char *dir, const struct tsm_names *l,
@@ -189,8 +196,10 @@ static int verify_set(struct tsm_verify *v, const struct file_set *s, bool toget
 {
     int r = TSM_OK;
     v->stats.files += s->nfiles + s->nfailures;
-    for (size_t i = 0; i < s->nfailures && r == TSM_OK; i++)
-        r = tsm_verify_failure(v, &s->failures[i], err);
+    for (size_t i = 0; i < s->nfailures && r == TSM_OK; i++) {
+        tsm_verify_mark_reported(v, s->failures[i].path);
+        r = tsm_verify_failure(v, &s->failures[i].cause, err);
+    }
     for (size_t i = 0; i < s->nfiles && r == TSM_OK; i++)
         r = check_times(v, s->files[i], o, err);
     if (r == TSM_OK)
@@ -262,7 +271,11 @@ static int verify_evicted(struct tsm_verify *v, const char *dir, const struct fi
     bool any = false;
     for (size_t i = 0; i < s->nfiles; i++)
         any |= s->files[i]->away != NULL;
-    int r = tsm_evict_check(v->fs, dir, &failure);
+    struct tsm_shard_listing l;
+    int r = tsm_evict_list(v->fs, dir, TSM_LIST_UNCHECKED, &l, &failure);
+    if (l.conflict)
+        tsm_verify_mark_reported(v, l.conflict);
+    tsm_shard_listing_release(&l);
     if (r == TSM_OK && any && s->nfailures == 0)
         r = tsm_shard_open(v->fs, dir, o->wal, NULL, &shard, &failure);
     tsm_shard_close(shard);
@@ -302,9 +315,10 @@ static int verify_content(struct tsm_verify *v, const char *dir, const struct ow
         }
         bool is;
         char *path = tsm_path_join(dir, l.names[i]);
-        if (tsm_is_dir(v->fs, path, &is, &failure) != TSM_OK)
+        if (tsm_is_dir(v->fs, path, &is, &failure) != TSM_OK) {
+            tsm_verify_mark_reported(v, path);
             r = tsm_verify_failure(v, &failure, err);
-        else if (is && !is_file_name(l.names[i]))
+        } else if (is && !is_file_name(l.names[i]))
             r = verify_dir(v, path, &(struct owner){0}, depth + 1, err);
         else
             r = verify_other(v, &(struct tsm_names){.names = l.names + i, .n = l.n - i}, path, err);
@@ -436,6 +450,7 @@ static int walk_levels(const struct data_dir *d, const char *path, const char *l
             continue;
         }
         uint64_t id;
+        v->path = depth == 2 ? child : NULL;
         if (tsm_is_dir(v->fs, child, &is, &failure) != TSM_OK) {
             r = tsm_verify_failure(v, &failure, err);
         } else if (!is && depth == 2 && tsm_parse_uint(tsm_str_of(l.names[i]), &id)) {
@@ -446,6 +461,7 @@ static int walk_levels(const struct data_dir *d, const char *path, const char *l
             level[depth] = l.names[i];
             r = walk_levels(d, child, level, depth + 1, err);
         }
+        v->path = NULL;
         tsm_free(child);
     }
     tsm_names_release(&l);
@@ -584,8 +600,12 @@ int tsm_verify_path(struct tsm_verify *v, const char *path, struct tsm_err *err)
     if (v->db.n + v->rp.n)
         return tsm_err_set(err, TSM_EUSAGE,
                            "%s: not a data directory, so there is no database to choose", path);
-    if (!st.is_dir)
-        return verify_file(v, path, err);
+    if (!st.is_dir) {
+        v->path = path;
+        int r = verify_file(v, path, err);
+        v->path = NULL;
+        return r;
+    }
     const struct tsm_verify_stats *s = &v->stats;
     uint64_t before = s->files + s->tombstones + s->segments + s->metas;
     uint64_t faults = s->faults;

@@ -39,6 +39,8 @@ struct tsm_verify {
     int (*report)(void *ctx, enum tsm_finding kind, const char *line, struct tsm_err *err);
     void *ctx;
     struct tsm_verify_stats stats; /* each call adds to these */
+    const char *path; /* tells report() which shard folder or single file is checked; may be NULL */
+    struct tsm_verify_listed *listed; /* private */
 };
 
 /*

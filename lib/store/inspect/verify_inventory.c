@@ -7,17 +7,13 @@
 #include "store/inspect/verify_tsm.h"
 #include "base/banned.h"
 
-static int intercept_finding(void *ctx, enum tsm_finding kind, const char *line,
-                             struct tsm_err *err)
+void tsm_verify_mark_reported(struct tsm_verify *v, const char *path)
 {
-    struct tsm_verify_listed *l = ctx;
-    for (size_t i = 0; i < l->inventory.n && kind != TSM_FINDING_NOTE; i++) {
+    struct tsm_verify_listed *l = v->listed;
+    for (size_t i = 0; l && i < l->inventory.n; i++) {
         const char *name = l->inventory.files[i].name;
-        /* A tail may go by the name of its file. */
-        l->named[i] |= memmem(line, strlen(line), name, strcspn(name, ".") + strlen(".tsm")) !=
-                       NULL;
+        l->named[i] |= !strncmp(strrchr(path, '/') + 1, name, strcspn(name, ".") + strlen(".tsm"));
     }
-    return l->outer.report(l->outer.ctx, kind, line, err);
 }
 
 int tsm_verify_listed_begin(struct tsm_verify_listed *l, struct tsm_verify *v, const char *folder,
@@ -29,8 +25,8 @@ int tsm_verify_listed_begin(struct tsm_verify_listed *l, struct tsm_verify *v, c
     if (rc != TSM_OK && !l->inventory.lost)
         tsm_inventory_release(&l->inventory);
     l->named = tsm_calloc(l->inventory.n + 1, sizeof *l->named);
-    v->report = intercept_finding;
-    v->ctx = l;
+    v->path = folder;
+    v->listed = l;
     if (rc == TSM_ECORRUPT)
         return tsm_verify_report(v, TSM_FINDING_FAULT, err, "%s; tsm-inspect repair starts it anew",
                                  failure.msg);
@@ -73,8 +69,6 @@ static int note_adopted(struct tsm_verify_listed *l, struct tsm_err *err)
 int tsm_verify_listed_end(struct tsm_verify_listed *l, int rc, struct tsm_err *err)
 {
     struct tsm_inventory *v = &l->inventory;
-    l->v->report = l->outer.report;
-    l->v->ctx = l->outer.ctx;
     for (size_t i = 0; i < v->n && rc == TSM_OK; i++)
         if (!l->named[i])
             rc = verify_file(l, &v->files[i], err);
@@ -88,6 +82,8 @@ int tsm_verify_listed_end(struct tsm_verify_listed *l, int rc, struct tsm_err *e
         rc = note_adopted(l, err);
     if (rc == TSM_OK && v->lossy && tsm_inventory_is_replicated(v->fs, v->dir))
         rc = tsm_verify_report(l->v, TSM_FINDING_NOTE, err, "%s: " TSM_INVENTORY_LOSSY, v->folder);
+    l->v->path = l->outer.path;
+    l->v->listed = l->outer.listed;
     tsm_free(l->named);
     tsm_inventory_release(v);
     return rc;

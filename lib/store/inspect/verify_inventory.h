@@ -18,5 +18,7 @@ struct tsm_verify_listed {
 int tsm_verify_listed_begin(struct tsm_verify_listed *l, struct tsm_verify *v, const char *folder,
                             struct tsm_err *err);
 int tsm_verify_listed_end(struct tsm_verify_listed *l, int rc, struct tsm_err *err);
+/* Records that a finding reports the file at `path`. A tail may go by the name of its file. */
+void tsm_verify_mark_reported(struct tsm_verify *v, const char *path);
 
 #endif

@@ -11,6 +11,7 @@
 #include "base/parallel.h"
 #include "base/sort.h"
 #include "store/disk/evict.h"
+#include "store/inspect/verify_inventory.h"
 #include "base/banned.h"
 
 static int hand_on(struct tsm_verify *v, enum tsm_finding kind, const char *line,
@@ -64,6 +65,8 @@ static int report_check(struct tsm_verify *v, struct tsm_file_check *c, struct t
     int r = TSM_OK;
     v->stats.blocks += c->blocks;
     v->stats.values += c->values;
+    if (c->first.code)
+        tsm_verify_mark_reported(v, c->reader->path);
     for (size_t i = 0; i < c->n && r == TSM_OK; i++)
         r = hand_on(v, c->findings[i].code ? TSM_FINDING_FAULT : TSM_FINDING_NOTE,
                     c->findings[i].message, err);
@@ -134,10 +137,13 @@ int tsm_verify_blocks(struct tsm_verify *v, struct tsm_reader *const *files, siz
         r = check_parts(v, files[i], TSM_VERIFY_LAYOUT | TSM_VERIFY_SECTIONS, err);
         struct tsm_err damage;
         if (r == TSM_OK && files[i]->map.fs->remote &&
-            tsm_evict_compare(files[i], &damage) != TSM_OK)
+            tsm_evict_compare(files[i], &damage) != TSM_OK) {
+            if (damage.code != TSM_EAWAY)
+                tsm_verify_mark_reported(v, files[i]->path);
             r = damage.code == TSM_EAWAY
                     ? tsm_verify_report(v, TSM_FINDING_NOTE, err, "%s", damage.msg)
                     : tsm_verify_failure(v, &damage, err);
+        }
     }
     struct tsm_parallel p = {
         .jobs = v->jobs,
@@ -230,6 +236,8 @@ static int check_places(struct tsm_verify *v, struct tsm_str key, struct place *
             tsm_buf_puts(&line, ": overlaps another of the ordered set, in ");
             tsm_add_printable(&line, tsm_str_of(a->r->path));
             tsm_buf_printf(&line, " at offset %" PRIu64, a->e.offset);
+            tsm_verify_mark_reported(v, a->r->path);
+            tsm_verify_mark_reported(v, b->r->path);
             r = hand_on(v, TSM_FINDING_FAULT, tsm_buf_cstr(&line), err);
             tsm_buf_release(&line);
         }
