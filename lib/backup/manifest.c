@@ -335,7 +335,8 @@ void tsm_manifest_to_copy(const struct tsm_manifest *m, struct tsm_snapshot *s)
         tsm_pack_text(&notes, f->missed);
         tsm_pack_number(&notes, f->found);
     }
-    if (m->replacement || notes.len > 2) {
+    if (m->replacement || m->omitted.n || notes.len > 2) {
+        s->runs = m->omitted;
         s->level = VERSION;
         s->senders = tsm_arena_str(&s->arena, tsm_buf_view(&notes));
     }
@@ -356,6 +357,7 @@ int tsm_manifest_from_copy(const struct tsm_snapshot *s, struct tsm_manifest *m,
                            struct tsm_err *err)
 {
     int rc = tsm_manifest_from_snapshot(s, m, err);
+    m->omitted = tsm_arena_str(&m->arena, s->runs);
     if (rc != TSM_OK || !s->senders.n)
         return rc;
     const uint8_t *p = (const uint8_t *)s->senders.p;

@@ -93,6 +93,7 @@ struct tsm_manifest {
     size_t damaged, unmounted; /* files with a fault; those without a folder. Not stored. */
     uint64_t replacement;      /* identifies the last DIR/raft/replaced-N of the source; 0: none */
     struct tsm_str lineages;   /* of the shards of a single node; empty: not known */
+    struct tsm_str omitted;    /* DB/RP/SHARD lines: shards unknown to meta.db. Not stored. */
     int64_t time, grace;       /* of a record of deleted files (ship/waiting.c); nanoseconds */
     struct tsm_str pin, pool;  /* of a backup with references: the list that pins them, and where */
     unsigned version;          /* that it was read from; 0: version 1 without a checksum */
@@ -145,7 +146,7 @@ int tsm_manifest_decode(struct tsm_str bytes, bool unsealed, struct tsm_manifest
 void tsm_manifest_to_snapshot(const struct tsm_manifest *m, struct tsm_snapshot *s);
 int tsm_manifest_from_snapshot(const struct tsm_snapshot *s, struct tsm_manifest *m,
                                struct tsm_err *err);
-/* The same for a daemon's copy, which also carries faults, m->replacement and m->lineages. */
+/* The same for a daemon's copy, which also carries faults, replacement, lineages and omitted. */
 void tsm_manifest_to_copy(const struct tsm_manifest *m, struct tsm_snapshot *s);
 int tsm_manifest_from_copy(const struct tsm_snapshot *s, struct tsm_manifest *m,
                            struct tsm_err *err);

@@ -16,6 +16,7 @@
 #include "raft/state.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/disk/folder_names.h"
 #include "store/inventory/listing.h"
 #include "store/inventory/lineage.h"
 #include "store/disk/shard_lock.h"
@@ -376,14 +377,53 @@ static int read_lineages(const struct tsm_fs *fs, const char *dir, struct tsm_ma
     return rc;
 }
 
+/* A shard that meta.db marks as dropped is known, too. */
+static bool is_known(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *meta,
+                     struct tsm_backup_file f)
+{
+    struct tsm_database *db;
+    struct tsm_rp *rp;
+    struct tsm_shard_group *g;
+    return tsm_meta_find_shard(meta, f.shard, &db, &rp, &g) &&
+           ((tsm_str_eq(db->name, f.db) && tsm_str_eq(rp->name, f.rp)) ||
+            tsm_folder_find_owner(fs, dir, meta, &f.db, &f.rp, f.shard));
+}
+
+/* Names the shards below db and rp that have files, but no entry in meta.db. That is read again, as
+ * a shard may be newer than the backup. An unreadable folder matters only to its live shards. */
+static void find_unknown(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
+                         struct tsm_str rp, const struct tsm_meta *meta, struct tsm_buf *out)
+{
+    struct tsm_names l = {0};
+    (void)tsm_data_list(fs, dir, db, rp, &l, NULL);
+    for (size_t i = 0; i < l.n; i++) {
+        struct tsm_str name = tsm_str_of(l.names[i]);
+        struct tsm_backup_file f = {.db = db, .rp = rp};
+        struct tsm_buf files = {0};
+        struct tsm_meta now = {0};
+        if (!rp.n)
+            find_unknown(fs, dir, db.n ? db : name, db.n ? name : rp, meta, out);
+        else if (tsm_parse_uint(name, &f.shard) && !is_known(fs, dir, meta, f) &&
+                 list_shard(fs, dir, &f, true, &files, NULL) == TSM_OK && files.len &&
+                 (tsm_meta_load(fs, dir, &now, NULL) != TSM_OK || !is_known(fs, dir, &now, f)))
+            tsm_buf_printf(out, "%s/%s/%s\n", db.p, rp.p, name.p);
+        tsm_meta_release(&now);
+        tsm_buf_release(&files);
+    }
+    tsm_names_release(&l);
+}
+
 /* The catalog counts, too: a number is used again when its folder has been removed. */
 int tsm_pin_replacement(const struct tsm_fs *fs, const char *dir, struct tsm_manifest *m,
                         struct tsm_err *err)
 {
     const struct tsm_str prefix = TSM_STR("replaced-");
     struct tsm_names names = {0};
-    struct tsm_buf catalog = {0};
+    struct tsm_buf catalog = {0}, unknown = {0};
     uint64_t last = 0, number;
+    find_unknown(fs, dir, TSM_STR(""), TSM_STR(""), &m->meta, &unknown);
+    m->omitted = tsm_arena_str(&m->arena, tsm_buf_view(&unknown));
+    tsm_buf_release(&unknown);
     if (tsm_inventory_is_replicated(fs, dir) || tsm_layout_is_backup(fs, dir))
         return TSM_OK; /* their inventories begin anew with a transfer or a renewal */
     char *raft = tsm_path_raft(dir);

@@ -28,7 +28,7 @@ int tsm_pin_directory(const struct tsm_fs *fs, const char *dir, bool logs, struc
  * TSM_ENOTFOUND: a file without a link has changed since; another copy is needed. */
 int tsm_pin_copy(const struct tsm_fs *fs, const char *dir, struct tsm_str answer,
                  struct tsm_manifest *m, struct tsm_err *err);
-/* Sets m->replacement and m->lineages, once the files are pinned. */
+/* Sets m->replacement, m->lineages and m->omitted, once the files are pinned. */
 int tsm_pin_replacement(const struct tsm_fs *fs, const char *dir, struct tsm_manifest *m,
                         struct tsm_err *err);
 /* TSM_ECORRUPT for the first file that has a fault, or is stale. */

@@ -266,6 +266,13 @@ int tsm_renewal_plan(const struct tsm_renewal *r, struct tsm_manifest *m, struct
     struct plan p = {.r = r, .m = m};
     int rc = TSM_OK;
     p.before = r->before && !tsm_pin_is_foreign(m, r->before) ? r->before : &none;
+    for (size_t at = 0, n; at < m->omitted.n; at += n + 1) {
+        n = strcspn(m->omitted.p + at, "\n");
+        r->say(r->ctx, tsm_arena_printf(&m->arena,
+                                        "%.*s: is not saved, as meta.db does not know "
+                                        "this shard; see 'tsm-inspect verify'",
+                                        (int)n, m->omitted.p + at));
+    }
     p.kept = tsm_calloc(p.before->n + 1, sizeof *p.kept);
     p.omitted = tsm_calloc(m->n + 1, sizeof *p.omitted);
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++)

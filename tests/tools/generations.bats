@@ -284,3 +284,21 @@ sys.exit(subprocess.call(sys.argv[1:]))' tsm-cluster -d data backup saved --keep
         [[ $output == *"ve up 1 of 2 earlier files ("*"1 shards were dropped"*"1 files have new"* ]]
     done
 }
+
+@test "a backup names the shard folders that meta.db does not know" {
+    small
+    cp -a data/data/db/autogen/{1,7}
+    cp -a data/data/{db,gone}
+    mkdir data/data/db/autogen/8
+    for command in 'save -q' 'folder -q -d data --backup n'; do
+        # shellcheck disable=SC2086 # several words
+        run -0 $command --keep-last 2
+        [[ $output == *'db/autogen/7: is not saved'*'gone/autogen/1: is not saved'* ]]
+        [[ $output != *db/autogen/[18]* ]]
+    done
+    rm -r data/data/{gone,db/autogen/7}
+    serve
+    cp -a data/data/db/autogen/{1,7}
+    run -0 tsm-cluster -H "http://127.0.0.1:$http" backup plain
+    [[ $output == *'db/autogen/7: is not saved'* ]]
+}
