@@ -303,8 +303,10 @@ static int report(struct tsm_edit_result *r)
                      request.where ? " and --where" : "", hint_for(request.words[0]));
         return TSM_EXIT_NOTHING;
     }
-    if (settings.dry_run)
+    if (settings.dry_run) {
+        warn(r->revived, "would be restored that somebody has deleted or moved");
         return TSM_EXIT_OK;
+    }
     add_counts(&text, is_undo() ? "restored " : "edited ", r);
     tsm_buf_puts(&text, r->overwritten || r->expired ? ", except for:" : "");
     print_notice(NULL, tsm_buf_cstr(&text));

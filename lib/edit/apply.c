@@ -582,6 +582,8 @@ static int take_step(struct step *s, struct tsm_err *err)
     f->done = s->begin;
     f->reach = s->end;
     int rc = tsm_edit_saved_sync(f, err);
+    if (rc == TSM_OK && s->to == TSM_AFTER)
+        tsm_edit_record(s->e, true);
     if (rc == TSM_OK)
         rc = execute(s, err);
     if (s->e->rejected && s->to == TSM_BEFORE && s->e->command.verb == TSM_EDIT_CONVERT)
@@ -679,6 +681,10 @@ static int check_shard(struct step *s, struct tsm_err *err)
                              field->s.p, tsm_type_name(field->kind), x->rp.p, from,
                              tsm_type_name(type));
     }
+    for (size_t i = s->begin; i < s->end && s->e->opt->dry_run && rc == TSM_OK; i++)
+        if ((rc = load(s, i, err)) == TSM_OK)
+            rc = plan(s, true, err); /* counts the deleted values that would come back */
+    tsm_free(s->holes);
     tsm_edit_tally_release(&now);
     tsm_edit_tally_release(&old);
     tsm_edit_chunk_release(&s->chunk);

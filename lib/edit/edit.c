@@ -160,7 +160,9 @@ static void note_earlier(const struct tsm_editor *e, const struct tsm_edit_argum
     struct tsm_str path = tsm_arena_str(&found->arena, tsm_str_of(s->path));
     size_t seen = found->paths.n;
     int64_t start;
-    if (tsm_name_set_add(&found->paths, path, 0) == seen && same(other.database, r->database) &&
+    bool record = s->size == s->first_chunk;
+    if ((!record || same(tsm_edit_saved_get(s, "place"), e->opt->place)) &&
+        tsm_name_set_add(&found->paths, path, 0) == seen && same(other.database, r->database) &&
         (!other.rp || !r->rp || same(other.rp, r->rp)) &&
         tsm_parse_int(tsm_str_of(tsm_edit_saved_get(s, "now")), &start) &&
         tsm_edit_command_parse(&c, &other, start, &(struct tsm_err){0}) == TSM_OK &&
@@ -171,7 +173,11 @@ static void note_earlier(const struct tsm_editor *e, const struct tsm_edit_argum
                                        tsm_arena_str(&found->arena, c.measurement[TSM_BEFORE]),
                                        tsm_arena_str(&found->arena, c.field[TSM_BEFORE]),
                                        .edit = {.store = e->store, .opt = e->opt, .start = start}};
-        x->overlaps = tsm_edit_leaves_values(s) && c.from <= own->to && own->from <= c.to &&
+        x->target = tsm_arena_str(&found->arena, c.measurement[TSM_AFTER]);
+        x->target_field = tsm_arena_str(&found->arena, c.field[TSM_AFTER]);
+        x->meets = c.expression ? c.from <= own->to && own->from <= c.to : c.by != 0;
+        x->record = record;
+        x->overlaps = tsm_edit_leaves_values(s) && x->meets &&
                       tsm_str_eq(x->measurement, own->measurement[TSM_AFTER]) &&
                       tsm_str_eq(x->field, own->field[TSM_AFTER]);
         *list = x;
@@ -205,6 +211,40 @@ static int check_vanished(struct tsm_editor *old, struct tsm_edit_earlier *moves
     return found < 0 ? found : TSM_OK;
 }
 
+/* Returns the path of x if it is a record whose saved file is not in the list; else NULL. */
+static const char *lost_file(const struct tsm_edit_earlier *x, const struct tsm_edit_earlier *list)
+{
+    while (list && (list->record || list->edit.start != x->edit.start))
+        list = list->next;
+    return list ? NULL : x->path;
+}
+
+/* Without a saved file, only names and times tell where results may be. Refuses c if the results
+ * of x may have reached its field by way of an edit whose file is lost. */
+static int refuse_lost(const struct tsm_edit_command *c, const struct tsm_edit_earlier *x,
+                       struct tsm_str field, bool meets, const char *lost,
+                       const struct tsm_edit_earlier *moves, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    if (lost && meets && tsm_str_eq(x->target, c->measurement[TSM_AFTER]) &&
+        tsm_str_eq(field, c->field[TSM_AFTER]))
+        return tsm_err_set(
+            err, TSM_EEXISTS,
+            "this expression was applied before, and the saved file of the edit in %s is gone: "
+            "put it beside the new one; --again applies it, even to its own results",
+            lost);
+    for (const struct tsm_edit_earlier *m = moves; m && rc == TSM_OK; m = m->next) {
+        const char *next = lost ? lost : lost_file(m, moves);
+        bool renames = !tsm_str_eq(m->measurement, m->target) ||
+                       !tsm_str_eq(m->field, m->target_field);
+        if (m->record && (renames || next != lost) &&
+            tsm_edit_may_move(m, x->edit.start, x->target, field))
+            rc = refuse_lost(c, m, m->field.n ? m->target_field : field, meets || m->meets, next,
+                             moves, err);
+    }
+    return rc;
+}
+
 /* A database has many addresses, so only its values tell whether an edit was made here, and in
  * points that the new command selects. */
 static int refuse_results(struct tsm_editor *e, const struct tsm_edit_arguments *r,
@@ -235,6 +275,24 @@ static int refuse_results(struct tsm_editor *e, const struct tsm_edit_arguments 
         old->path, moved ? "the later edits and then that one" : "that edit first");
 }
 
+/* Returns false if an unfinished edit at another address needs no protection here. While it runs,
+ * its database refuses other edits. Otherwise its values tell, unless it may have removed all. */
+static bool may_be_here(const struct tsm_editor *e, struct tsm_edit_saved *s)
+{
+    struct tsm_edit_earlier x = {.path = s->path, .edit = {.store = e->store, .opt = e->opt}};
+    struct tsm_err cause; /* any failure counts as "maybe" */
+    if (s->fs->is_locked(s->fs->ctx, s->fd) > 0)
+        return false;
+    bool may = tsm_edit_open_earlier(&x, &cause) != TSM_OK ||
+               (x.edit.command.verb == TSM_EDIT_CONVERT && s->reach - s->done == x.edit.saved.n) ||
+               tsm_edit_reader_open(&x.edit.reader, e->store, tsm_edit_saved_get(s, "database"),
+                                    NULL, &cause) != TSM_OK ||
+               tsm_edit_find(&x.edit, TSM_BEFORE, &cause) ||
+               tsm_edit_find(&x.edit, TSM_AFTER, &cause);
+    release(&x.edit);
+    return may;
+}
+
 /* The same edit may be typed in another way or folder, or sent to another node. That must not apply
  * an expression twice, and no other edit may meet half of the points. Only converting back is
  * allowed, as an undo may need it. */
@@ -255,7 +313,8 @@ static int check_other(const struct tsm_editor *e, const struct tsm_edit_argumen
                 !same(other.words[3], r->words[3]);
     if (!open || back || (new_name && !here) || !same(other.database, r->database) ||
         !(edits_measurement(&other, e->command.measurement[TSM_BEFORE]) ||
-          edits_measurement(&other, e->command.measurement[TSM_AFTER])))
+          edits_measurement(&other, e->command.measurement[TSM_AFTER])) ||
+        (!here && !may_be_here(e, s)))
         return TSM_OK;
     return tsm_err_set(err, TSM_EEXISTS,
                        "an edit of this measurement is unfinished: repeat its command with --save "
@@ -301,7 +360,9 @@ static int check_others(struct tsm_editor *e, const struct tsm_edit_arguments *r
         rc = check_folder(e, r, e->folder, &found, err);
     for (struct tsm_edit_earlier *x = found.alike; x && !found.own.path.len && rc == TSM_OK;
          x = x->next)
-        rc = refuse_results(e, r, x, found.moves, err);
+        rc = x->record ? refuse_lost(&e->command, x, x->target_field, x->meets,
+                                     lost_file(x, found.alike), found.moves, err)
+                       : refuse_results(e, r, x, found.moves, err);
     for (struct tsm_edit_earlier *x = found.moves; x; x = x->next)
         release(&x->edit);
     if ((rc != TSM_OK || found.own.path.len) && !e->opt->dry_run) {
@@ -347,6 +408,8 @@ static int apply_linked(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_
                                         "if this is interrupted, repeat it only in this folder: %s",
                                         cause.msg));
     int rc = tsm_edit_apply(e, to, err);
+    if (rc == TSM_OK && linked && !tsm_edit_leaves_values(&e->saved))
+        tsm_edit_record(e, false);
     if (rc == TSM_OK && linked && !tsm_edit_leaves_values(&e->saved) &&
         tsm_fs_remove(e->opt->fs, link, &cause) != TSM_OK)
         e->opt->notify(e->opt->ctx, cause.msg);

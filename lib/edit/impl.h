@@ -18,6 +18,7 @@ struct tsm_editor {
     bool alone;         /* No other client can have changed the database since it was read. */
     bool rejected;      /* The database has permanently rejected a change. */
     bool guarded;       /* This type conversion stops if it might restore deleted values. */
+    bool recorded;      /* This run has called tsm_edit_record(). */
 };
 
 /* Returns the earliest timestamp that policy p will still accept in `margin` nanoseconds. */
@@ -70,6 +71,9 @@ static inline int tsm_edit_end_watch(const struct tsm_editor *e, struct tsm_err 
 /* Empties the edit's saved file, and writes the command's arguments r to it (request.c). */
 int tsm_edit_begin_file(struct tsm_editor *e, const struct tsm_edit_arguments *r,
                         struct tsm_err *err);
+/* Keeps the request beside the links, as a saved file without points, or removes that record. It
+ * guards set-field when the saved file is gone. A failure is only a warning. */
+void tsm_edit_record(struct tsm_editor *e, bool keep);
 /* Returns the command's arguments as recorded in the saved file s, which owns their strings. */
 struct tsm_edit_arguments tsm_edit_saved_request(struct tsm_edit_saved *s);
 /* Verifies the edit's saved file, and loads the command and start time that it records into e. */
@@ -108,6 +112,9 @@ struct tsm_edit_earlier {
     bool overlaps;
     /* the earlier edit's state; until its saved file is opened, it has only store, opt and start */
     struct tsm_editor edit;
+    struct tsm_str target, target_field;
+    bool meets;  /* Its time range overlaps the new edit's; for a move: it shifts times. */
+    bool record; /* `path` is only the edit's record, without points. */
 };
 /* Opens and verifies the saved file of the earlier edit x, unless it is open (results.c). */
 int tsm_edit_open_earlier(struct tsm_edit_earlier *x, struct tsm_err *err);

@@ -1,4 +1,5 @@
 /* edit/request.c: writes the command of an edit to its saved file, and reads it back. */
+#include <fcntl.h>
 #include <inttypes.h>
 
 #include "base/num.h"
@@ -49,6 +50,29 @@ struct tsm_edit_arguments tsm_edit_saved_request(struct tsm_edit_saved *s)
     for (size_t i = 0; i < TSM_EDIT_WORDS; i++)
         r.words[i] = tsm_edit_saved_get(s, word_names[i]);
     return r;
+}
+
+void tsm_edit_record(struct tsm_editor *e, bool keep)
+{
+    if (!e->opt->links || (keep && e->recorded))
+        return;
+    const struct tsm_edit_arguments r = tsm_edit_saved_request(&e->saved);
+    const char *path = tsm_arena_printf(&e->saved.arena, "%s/record-%" PRId64, e->opt->links,
+                                        e->start);
+    struct tsm_editor c = {.opt = e->opt, .reader.database = e->reader.database, .start = e->start};
+    struct tsm_err err;
+    int rc = keep ? tsm_edit_saved_open(&c.saved, e->opt->fs, path, O_RDWR | O_CREAT, &err)
+                  : tsm_fs_remove(e->opt->fs, path, &err);
+    if (rc == TSM_OK && keep && c.saved.phase == TSM_EDIT_SAVING &&
+        (rc = tsm_edit_begin_file(&c, &r, &err)) == TSM_OK &&
+        (rc = tsm_edit_saved_verify(&c.saved, &err)) == TSM_OK) {
+        c.saved.phase = TSM_EDIT_EDITED;
+        rc = tsm_edit_saved_sync(&c.saved, &err);
+    }
+    if (rc != TSM_OK)
+        e->opt->notify(e->opt->ctx, err.msg);
+    tsm_edit_saved_close(&c.saved);
+    e->recorded = true;
 }
 
 int tsm_edit_adopt_file(struct tsm_editor *e, struct tsm_err *err)

@@ -435,13 +435,63 @@ stops_after() {
     tsm-edit set-tag m h=b
     refuses 1 'even to its own results' "${edit[@]}"
     refuses 1 'applied here before' --save new "${edit[@]}"
-    rm tsm-edit-set-tag-*
+    mkdir far && mv tsm-edit-set-tag-* far
     refuses 1 'even to its own results' --save new "${edit[@]}"
     makes --again "${edit[@]}" -- 'm,h=b v=1 1'
+    mv far/* .
     tsm-query 'DROP MEASUREMENT m'
     store 'm,h=a v=100 1'
     refuses 1 'give --save a new name' "${edit[@]}"
     makes "${edit[@]}" -- 'm,h=a v=10 1'
+}
+
+@test "the guard holds when saved files are moved or deleted" {
+    local edit=(set-field m 'v = v / 10')
+    store 'm,h=a u=10,v=100 1' 'm,h=b v=200 1' 'm v=300 5'
+    cp -a tsm-data other
+    tsm-edit --save first --where "h = 'a' AND time < 3" "${edit[@]}"
+    mkdir far && mv first far/moved
+    refuses 1 'is gone' --save first "${edit[@]}"
+    tsm-edit -d other "${edit[@]}"
+    rm tsm-edit-*
+    makes --where 'time > 3' "${edit[@]}" -- 'm,h=a u=10,v=10 1' 'm,h=b v=200 1' 'm v=30 5'
+    makes --again "${edit[@]}" -- 'm,h=a u=10,v=1 1' 'm,h=b v=20 1' 'm v=30 5'
+    mv far/moved .
+    refuses 1 'applied here before' "${edit[@]}"
+    makes --where "h = 'b'" "${edit[@]}" -- 'm,h=a u=10,v=10 1' 'm,h=b v=20 1' 'm v=300 5'
+    tsm-edit --save 1 rename-field m v w
+    tsm-edit --save 2 shift-time m n --by 1h
+    for file in 1 2 moved; do
+        rm $file
+        refuses 1 'is gone' --where 'time > 3' set-field n 'w = w / 10'
+    done
+    tsm-edit set-field n 'u = u / 10'
+}
+
+@test "an unfinished edit does not stop the edits of other data" {
+    store 'm v=1 1' "m v=3 $W"
+    tsm-ingest -q -d other <<<'m v=5 1'
+    killed convert m v integer
+    tsm-edit -d other rename-measurement m n
+    cp -a tsm-data twin
+    # A running edit holds this lock.
+    python3 -c 'import fcntl, subprocess, sys; fcntl.lockf(3, fcntl.LOCK_EX)
+sys.exit(subprocess.call(sys.argv[1:]))' tsm-edit -d twin rename-measurement m n 3>>saved
+    mv tsm-data moved
+    run -1 tsm-edit -d moved rename-measurement m n
+    [[ $output == *unfinished* ]]
+}
+
+@test "undo -n tells how many deleted values would come back" {
+    store 'm v=1 1' 'm v=2 2'
+    for words in 'rename-measurement m n' 'convert m v integer'; do
+        # shellcheck disable=SC2086 # several words
+        tsm-edit --save saved $words
+        tsm-query 'DELETE WHERE time = 2'
+        refuses 0 '1 value would be restored that somebody has deleted' -n undo saved
+        tsm-edit undo saved && rm saved
+        has 'm v=1 1' 'm v=2 2'
+    done
 }
 
 @test "the guard follows results through each edit, and spares values that only equal them" {
