@@ -28,6 +28,7 @@ from tsbs_queries import HOUR, Query  # noqa: E402
 
 AGED, COMPACTED = "aged", "compacted"
 DRAWS = 22
+FIELDS = {"fleet": 1, "home": 2}  # samples in a row of aging.c
 
 
 def quantile(times, share):
@@ -41,6 +42,7 @@ class Life:
         self.who, self.history, self.options = who, history, options
         self.answers, self.wrong = answers, wrong
         self.driver = SERVERS[who](fresh(f"{history.shape}-{who}"))
+        self.forces_flushes = history.shape == "home" or options.force_flushes
         self.costs, self.compactions = {}, []
         self.times = collections.defaultdict(dict)  # ms, by query and by state or quantile
         self.live = collections.defaultdict(list)
@@ -79,7 +81,7 @@ class Life:
         self.compactions.append(usage)
 
     def age(self):
-        """Returns the figures of each round's load. The last round stays in memory."""
+        """Returns the figures of each round's load. No flush is forced after the last round."""
         rounds, loads = self.history.rounds, []
         every = max(2, rounds // self.options.refreshes)
         deadline = time.monotonic() + self.options.seconds
@@ -94,7 +96,8 @@ class Life:
                     refresh.result()
                     self.driver.loaded()
                     refresh = reader.submit(self.refresh, done)
-                self.driver.flush()
+                if self.forces_flushes:
+                    self.driver.flush()
                 if hourly and done % hourly == 0:
                     self.pass_an_hour()
             loads.append(self.history.send(self.driver, rounds - 1))
@@ -109,6 +112,7 @@ class Life:
         rounds = [1000 * load["seconds"] for load in loads]
         cpu = exact_cpu_of(pid) + sum(use.ru_utime + use.ru_stime for use in self.compactions)
         written = written_by(pid) + sum(512 * use.ru_oublock for use in self.compactions)
+        samples = FIELDS[self.history.shape] * sum(load["rows"] for load in loads)
         self.costs |= {
             "aging, s": seconds, "server CPU, s": cpu,
             "writes of a round, p50, ms": quantile(rounds, 0.5),
@@ -116,7 +120,7 @@ class Life:
             "batches that got a 503": sum(load["refused"] for load in loads),
             "peak memory, MB": peaks[0] / 1e6, "… with mapped files, MB": peaks[1] / 1e6,
             "written, MB": written / 1e6,
-            "… bytes a row": written / sum(load["rows"] for load in loads),
+            "… bytes a sample": written / samples,
             "TSM files": len(files_below(directory, ".tsm")),
             "size, MB": bytes_below(directory) / 1e6}
         for name, times in self.live.items():
@@ -150,7 +154,7 @@ class Life:
 
     def run(self):
         began, server = time.monotonic(), self.driver.server
-        if self.who == "influxd":  # or shards that are years old would still be in its cache
+        if self.who == "influxd" and self.history.shape == "home":  # old shards leave its cache
             server.settings.update(cold="2s")
         try:
             with self.driver.running():
@@ -198,21 +202,23 @@ def parse():
     parser.add_argument("--servers", nargs="+", choices=SERVERS,
                         default=[who for who in SERVERS if who != "beside" or BESIDE])
     for name, default, text in (
-            ("series", 100000, f"live series of the fleet, a multiple of {METRICS * LIFE}"),
-            ("flushes", 1000, "its rounds of ten minutes"),
-            ("scrape", ROUND, "seconds between its samples"),
+            ("series", 10000, f"live series of the fleet, a multiple of {METRICS * LIFE}"),
+            ("rounds", 144, "its rounds of ten minutes"),
+            ("scrape", 15, "seconds between its samples"),
             ("measurements", 300, "of the house"), ("weeks", 520, "its rounds"),
             ("reading", 3600, "seconds between its readings"),
             ("refreshes", 100, "of the dashboard while a server ages"),
             ("seconds", 7200, "a server fails if it takes longer to age")):
         parser.add_argument("--" + name, type=int, default=default, metavar="N",
                             help=f"{text} (default {default})")
+    parser.add_argument("--force-flushes", action="store_true",
+                        help="flush the fleet after each round, except in influxd")
     parser.add_argument("--keep", metavar="FOLDER", help="copy the aged directories there")
     options = parser.parse_args()
-    if any(isinstance(n, int) and n < 1 for n in vars(options).values()):
+    if any(type(n) is int and n < 1 for n in vars(options).values()):
         parser.error("numbers must be positive")
-    if options.series % (METRICS * LIFE) or min(options.flushes, options.weeks) < 4:
-        parser.error("--series must be whole thousands; --flushes and --weeks at least 4")
+    if options.series % (METRICS * LIFE) or min(options.rounds, options.weeks) < 4:
+        parser.error("--series must be whole thousands; --rounds and --weeks at least 4")
     if ROUND % options.scrape or WEEK // 7 % options.reading:
         parser.error("--scrape must divide ten minutes, and --reading a day")
     if "beside" in options.servers and not BESIDE:
@@ -224,7 +230,7 @@ def main():
     options, began, results, wrong = parse(), time.monotonic(), Results(), []
     try:
         for history in (
-                History("fleet", options.series, options.flushes, ROUND, options.scrape),
+                History("fleet", options.series, options.rounds, ROUND, options.scrape),
                 History("home", options.measurements, options.weeks, WEEK, options.reading)):
             if history.shape in options.parts:
                 answers = {}

@@ -39,11 +39,12 @@ QUERIES = [
      "SELECT count(humidity) FROM devices WHERE regexp_matches(devgroup, '[1-5][0-9]')"),
     ("count, sum, mean by devgroup",
      "SELECT count(humidity), sum(humidity), mean(humidity) FROM devices GROUP BY devgroup",
-     "SELECT devgroup, count(humidity), sum(humidity), avg(humidity) FROM devices GROUP BY devgroup"),
+     "SELECT devgroup, count(humidity), sum(humidity), avg(humidity) FROM devices "
+     "GROUP BY devgroup ORDER BY devgroup"),
     ("count, sum, mean by time(1m), 10 minutes",
      "SELECT count(humidity), sum(humidity), mean(humidity) FROM devices WHERE %s GROUP BY time(1m) fill(none)" % RANGE,
      "SELECT epoch_ns(time_bucket(INTERVAL '1 minute', time)) AS t, count(humidity), sum(humidity), avg(humidity) "
-     "FROM devices WHERE %s GROUP BY t" % DUCK_RANGE),
+     "FROM devices WHERE %s GROUP BY t ORDER BY t" % DUCK_RANGE),
 ]
 
 
@@ -246,7 +247,8 @@ def measure_export(results, directory, influx_directory, duck):
             results.row(name, [seconds(cost.wall), megabytes(cost.memory), "%.2f" % (ours.wall / cost.wall)])
     results.figures["export"] = {"tsmkit": ours.wall, "duckdb": by_file.wall, "duckdb_by_time": in_time.wall,
                                  "influxd": theirs and theirs.wall}
-    results.goal("SELECT * as CSV: our time / DuckDB's ≤ 2", "%.2f" % (ours.wall / by_file.wall), ours.wall <= 2 * by_file.wall)
+    results.goal("SELECT * as CSV: our time / DuckDB's ≤ 2", "%.2f" % (ours.wall / in_time.wall),
+                 ours.wall <= 2 * in_time.wall)
     return [] if lines == DEVICES * ROWS + 1 else ["the export has %d lines" % lines]
 
 

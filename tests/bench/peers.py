@@ -1,9 +1,11 @@
 """tests/bench/peers.py: VictoriaMetrics and DuckDB, for the benchmarks that run beside them."""
 
 import contextlib
+import fcntl
 import os
 import shutil
 import subprocess
+import time
 
 from influxd import Influxd
 from measure import Failed, run, settle
@@ -50,14 +52,21 @@ class Duck:
 
     @contextlib.contextmanager
     def session(self, threads):
-        """The id of a process, and a function that runs SQL there: it returns seconds and rows."""
+        """The id of a process, and a function that runs SQL there. The function returns the
+        seconds until the last byte of the answer has arrived, and the number of its rows."""
         def execute(sql):
+            start, rows = time.monotonic(), 0
             print(sql, file=process.stdin, flush=True)
-            if not (words := process.stdout.readline().split()):
-                raise Failed("DuckDB has ended")
-            return float(words[0]), int(words[1])
+            while size := os.readv(process.stdout.fileno(), [buffer]):
+                rows += buffer.count(b"\n", 0, size)
+                if buffer[size - 1] == 0:
+                    return time.monotonic() - start, rows
+            raise Failed("DuckDB has ended")
 
+        buffer = bytearray(1 << 20)
         environment = os.environ | {"DUCK_THREADS": str(threads)}
         with subprocess.Popen(self.command(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                               env=environment, text=True) as process:
+            fcntl.fcntl(process.stdout, fcntl.F_SETPIPE_SZ, len(buffer))
+            execute("SELECT 1")  # waits for the start, which must not count
             yield process.pid, execute

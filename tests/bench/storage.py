@@ -6,8 +6,8 @@ INFLUX=0 leaves the peer out; KEEP=1 leaves the data. Only a failure of our own 
 Sizes of single sections: INDEXED (numbers of series), LIVE_SECONDS, MANY (series).
 """
 
+import contextlib
 import hashlib
-import http.client
 import json
 import os
 import shutil
@@ -15,12 +15,14 @@ import subprocess
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
                 os.path.join(os.path.dirname(os.path.abspath(__file__)), "../interop")]
 sys.dont_write_bytecode = True
 
 import influxd  # noqa: E402
+from drivers import SERVERS  # noqa: E402
 from peers import settle_influxd  # noqa: E402
 from results import BENCH, BUILD, DEVICES, ROWS, WORK, Results, fresh, megabytes, ratio, say, seconds  # noqa: E402
 from measure import Failed, bytes_below, cpu_of, files_below, median_run, run, settle  # noqa: E402
@@ -228,37 +230,54 @@ class Beside:
     def __exit__(self, *_):
         self.stop.set()
         self.thread.join()
+        if self.failed:
+            raise self.failed
 
 
-def live(directory):
-    out = run([os.path.join(BENCH, "live"), directory, str(LIVE_SECONDS), str(LIVE_RATE)], timeout=LIVE_SECONDS * 4 + 60).out
-    return json.loads(out)
+def live_batch(number):
+    """One point in five is late by up to 1,000 seconds."""
+    def line(device):
+        late = (number * 7919 + device * 104729) % 1000 if (number + device) % 5 == 0 else 0
+        return b"live,device=%d value=%d.5,count=%di %d000000000\n" % (
+            device, number * device % 1000, number, 1600001000 + number - late)
+    return b"".join(map(line, range(1000)))
 
 
-def live_influxd(loaded):
-    """The same batches over HTTP; influxd compacts beside when it has been given what there is to compact."""
-    directory = fresh("live-influxd")
-    data = 'cache-max-memory-size = "8g"\n  cache-snapshot-memory-size = "4m"\n  wal-fsync-delay = "0s"'
-    with influxd.Influxd(directory, cold="600s", full="1s" if loaded else "600s", data=data) as server:
-        server.execute("CREATE DATABASE bench")
-        if loaded:
-            run([os.path.join(BENCH, "load"), "http://127.0.0.1:%d/write?db=bench" % server.port, loaded], timeout=1200)
-        connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=60)
-        latencies = []
+def paced(write, batches, start):
+    """Writes the batches in turn at LIVE_RATE. Returns the percentiles of their times since they
+    were sent, and since they were due. Only the latter include the backlog after a stall."""
+    since_sent, since_due = [], []
+    for number, batch in enumerate(batches):
+        due = start + number / LIVE_RATE
+        time.sleep(max(0.0, due - time.monotonic()))
+        sent = time.monotonic()
+        write(batch)
+        done = time.monotonic()
+        since_sent.append(done - sent)
+        since_due.append(done - due)
+    return percentiles(since_sent) + percentiles(since_due)
+
+
+def live(who, batches):
+    """Returns the times of a server, and those of a plain file on its disk. The disk's stalls do
+    not repeat, so the file gets the batches in the same run, each half a period later."""
+    def post(batch):
+        status, body = driver.server.request("POST", "/write?db=bench", batch)
+        if status != 204:
+            raise Failed(f"{who} answers {status}: {body[:200]}")
+
+    def append(batch):
+        file.write(batch)
+        file.flush()
+        os.fsync(file.fileno())
+
+    with SERVERS[who](fresh("live")).running() as driver, \
+            open(fresh("live-disk") + "/batches", "wb") as file, ThreadPoolExecutor(1) as pool:
+        post(batches[0])  # creates the shard and the series
+        run(["sync", "-f", WORK])  # or the disk is still busy with the previous run
         start = time.monotonic()
-        for batch in range(LIVE_SECONDS * LIVE_RATE):
-            due = start + batch / LIVE_RATE
-            time.sleep(max(0.0, due - time.monotonic()))
-            body = "".join("live,device=%d value=%d.5,count=%di %d\n" % (i, batch, i, (1600000000 + batch) * 10**9)
-                           for i in range(1000))
-            due = max(due, time.monotonic())
-            connection.request("POST", "/write?db=bench", body)
-            response = connection.getresponse()
-            response.read()
-            if response.status != 204:
-                raise Failed("influxd answers %d" % response.status)
-            latencies.append(time.monotonic() - due)
-        return latencies
+        disk = pool.submit(paced, append, batches[1:], start + 0.5 / LIVE_RATE)
+        return paced(post, batches[1:], start), disk.result()
 
 
 def measure_live(results, wrong):
@@ -268,26 +287,22 @@ def measure_live(results, wrong):
     if not ingest(data, source, "--memory", "64M")[1]["late"]:
         raise Failed("the rows fit into memory, so there is nothing to compact: raise DEVICES")
     results.table("A live pipe of %d batches of 1,000 rows per second, each fsynced before the next" % LIVE_RATE,
-                  ["", "p50 ms", "p99 ms", "p99.9 ms", "batches", "compactions beside"])
-
-    def line(name, found, beside):
-        results.row(name, ["%.2f" % found[k] for k in ("p50", "p99", "p999")] + [str(found["batches"]), beside])
-
-    alone = live(fresh("live"))
-    line("tsmkit, alone", alone, None)
-    target = fresh("live")
-    with Beside(source, os.path.join(WORK, "beside")) as beside:
-        busy = live(target)
-    if beside.failed:
-        raise beside.failed
-    line("tsmkit, compaction beside", busy, str(beside.runs))
-    quotient = busy["p999"] / alone["p999"]
-    results.goal("live pipe: p99.9 with compaction / without ≤ 2", "%.2f" % quotient, quotient <= 2)
-    if INFLUX:
-        for name, loaded in (("influxd, alone", None), ("influxd, compacting", data)):
-            latencies = live_influxd(loaded)
-            found = dict(zip(("p50", "p99", "p999"), percentiles(latencies)), batches=len(latencies))
-            line(name, found, None)
+                  ["ms", "since sent: p50", "p99", "p99.9", "since due: p50", "p99", "p99.9",
+                   "compactions beside"])
+    batches = [live_batch(number) for number in range(1 + LIVE_SECONDS * LIVE_RATE)]
+    for who in ["tsmkit"] + ["influxd"] * INFLUX:
+        slowest = []
+        for name, beside in ("alone", None), ("compaction beside", Beside(source, fresh("beside"))):
+            with beside or contextlib.nullcontext():
+                server, disk = live(who, batches)
+            runs = beside and str(beside.runs)
+            for title, times in (f"{who}, {name}", server), ("… write and fsync meanwhile", disk):
+                results.row(title, [f"{ms:.2f}" for ms in times] + [runs])
+            slowest.append(server[-1])
+        if who == "tsmkit":
+            quotient = slowest[1] / slowest[0]
+            results.goal("live pipe: p99.9 with compaction / without ≤ 2", "%.2f" % quotient,
+                         quotient <= 2)
 
 
 # ---- deletes and memory at a million series -----------------------------------------------------

@@ -1,6 +1,7 @@
 """tests/bench/tsbs.py: tsm-raftd and its peers on the shapes of TSBS, and on a house.
 
 PARTS         some of: cpu writers hosts hosts10 devops iot house devices sample (default: all)
+QUERIES       a regular expression: only queries whose whole name matches are timed (default: all)
 SAMPLE        a file of line protocol for the part "sample", which has one shard; may be .xz
 PEERS         some of: dense beside duckdb victoria influxd (default: all; empty: none)
 BESIDE        the folder with the programs of another release, for the peer "beside"
@@ -13,6 +14,7 @@ docs/benchmarks.md has the method."""
 
 import json
 import os
+import re
 import shutil
 import statistics
 import subprocess
@@ -33,6 +35,7 @@ from tsbs_queries import Data, cpu_table  # noqa: E402
 
 SCALE = float(os.environ.get("SCALE", 1))
 LOAD_SECONDS = int(os.environ.get("LOAD_SECONDS", 600))
+QUERIES = re.compile(os.environ.get("QUERIES", ".*"))
 OUR_LOAD_SECONDS = 3600
 SAMPLE_SECONDS = 0.05
 FRESH, COMPACTED = "after the load", "compacted"
@@ -125,7 +128,9 @@ class Part:
 
     def time_queries(self, who, state, ask, knows):
         """Each query with up to 21 draws: for a second, and three times unless that takes 10 s."""
-        for name in (name for name, query in self.draws[0].items() if knows(query)):
+        for name, query in self.draws[0].items():
+            if not knows(query) or not QUERIES.fullmatch(name):
+                continue
             times = []
             try:
                 for draw in self.draws:

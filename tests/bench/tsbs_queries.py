@@ -90,7 +90,7 @@ def by_interval(fields, hosts, window, interval):
         f"WHERE {where}{window} GROUP BY time({interval}s){each}",
         f"SELECT date_trunc('{unit}', time) AS t{each}, "
         f"{', '.join(f'{theirs}({name})' for name in names)} FROM cpu "
-        f"WHERE {where}{window.sql()} GROUP BY ALL ORDER BY t{each}",
+        f"WHERE {where}{window.sql()} GROUP BY ALL ORDER BY {'t' if hosts else 'hostname, t'}",
         {"query": f"{theirs}({theirs}_over_time({{{metrics}}}[{interval}s])) by (__name__{each})",
          "start": min(window.start + interval, window.end), "end": window.end, "step": interval})
 
@@ -108,7 +108,7 @@ def cpu(data, rng):
     for name, hosts in ("1", any_of("hostname", some_hosts(data, rng, 1)) + " AND "), ("all", ""):
         high = "SELECT * FROM cpu WHERE usage_user > 90.0 AND " + hosts
         window = data.window(rng, 12 * HOUR)
-        found["high-cpu-" + name] = Query(high + str(window), high + window.sql())
+        found["high-cpu-" + name] = Query(high + str(window), f"{high}{window.sql()} ORDER BY time")
     found["lastpoint"] = Query(
         "SELECT * FROM cpu GROUP BY hostname ORDER BY time DESC LIMIT 1",
         "SELECT * FROM cpu JOIN (SELECT hostname, max(time) AS time FROM cpu GROUP BY hostname) "
