@@ -26,10 +26,10 @@
 #include "cli/rejects.h"
 #include "cli/server.h"
 #include "cli/stop.h"
+#include "cli/stored_rows.h"
 #include "net/client/remote_writer.h"
 #include "store/disk/data_dir.h"
 #include "store/engine/load.h"
-#include "tsm-ingest/stored_rows.h"
 #include "base/banned.h"
 
 enum {

@@ -10,6 +10,7 @@
 
 #include "cli/import.h"
 #include "cli/option_value.h"
+#include "cli/stored_rows.h"
 #include "format/tsm_file.h"
 #include "influxql/parser.h"
 #include "query/change/change.h"
@@ -143,6 +144,26 @@ static int on_statement(void *ctx, struct tsm_str text, struct tsm_err *err)
     return rc;
 }
 
+/* Reads the rows that are loaded so far, so that a table is compared with the earlier files. */
+static bool fetch(void *ctx, struct tsm_str database, const struct tsm_csv_request *request,
+                  struct tsm_points *rows)
+{
+    struct tsm_text_files *t = ctx;
+    struct tsm_asker asker = {.options = {.fs = &tsm_fs_posix,
+                                          .backend = &t->scratch.backend,
+                                          .database = database,
+                                          .rp = t->scratch.rp,
+                                          .jobs = 1,
+                                          .memory = t->program->common->memory / 4}};
+    struct tsm_err err;
+    int rc = tsm_stored_rows(&asker, request, rows, &err);
+    if (rc == TSM_OK || rc == TSM_ENOTFOUND)
+        return true;
+    tsm_complain(t->program, "the files cannot be compared with each other: %s", err.msg);
+    t->lost_rows = true;
+    return false;
+}
+
 static int check_query(struct tsm_str text, enum tsm_dialect dialect, struct tsm_err *err)
 {
     struct tsm_ast ast;
@@ -205,6 +226,7 @@ int tsm_text_files_load(struct tsm_text_files *t, struct tsm_str text,
         .jobs = query->jobs,
         .memory = query->memory / 8,
         .reject = on_reject,
+        .fetch = query->nfiles > 1 ? fetch : NULL,
         .csv_news = on_news,
         .statement = on_statement,
         .ctx = t,

@@ -199,7 +199,7 @@ struct tsm_str tsm_csv_header(const struct tsm_csv *csv)
 
 bool tsm_csv_may_resume(const struct tsm_csv *csv)
 {
-    if (csv->json && !csv->points) /* Other options may yet store these lines. */
+    if (csv->json && tsm_jsonl_may_need_reload(csv->json))
         return false;
     return csv->tables <= 1 && !csv->awaits_header && !csv->in_hour && !csv->repeats.counting;
 }

@@ -60,7 +60,7 @@ static void add_stored(const struct tsm_csv *csv, struct tsm_csv_known *set,
 static bool fits_shifted(const struct tsm_csv_magnitude *a, const struct tsm_csv_magnitude *b,
                          double shift, double tolerance)
 {
-    return fabs(a->largest + shift - b->largest) < fmin(tolerance, fabs(shift) / 2) &&
+    return fabs(a->largest + shift - b->largest) < tolerance &&
            (b->mean - a->mean) / shift > 1.0 / 3;
 }
 
@@ -89,7 +89,10 @@ static int check_mark(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
     const bool new_decimals = csv->table->shape.separator == ';' && file->three_decimals &&
                               stored->n > 1 && stored->fractions && !stored->three_decimals &&
                               stored->largest > file->largest + 1;
-    if (as_fraction && (new_decimals || lacks_thousands(csv, file, stored)))
+    /* Small whole numbers, such as 20 beside 15.300, blur the comparison of the means. */
+    const bool had_thousands = stored->largest >= 3 && stored->largest > file->largest + 1 &&
+                               (csv->table->shape.separator != ',' || !stored->fractions);
+    if (as_fraction && (new_decimals || had_thousands || lacks_thousands(csv, file, stored)))
         return tsm_err_set(err, TSM_EUSAGE,
                            "'%.*s' would get numbers up to %g beside earlier ones up to %g, so the "
                            "point seems to mark thousands: give --decimal , or --decimal .",
@@ -151,12 +154,12 @@ static int check_unit(struct tsm_csv *csv, const struct tsm_csv_kind *k,
         if (!tsm_csv_unit_scale(own, unit, &scale) || (binary ? scale.tens : scale.twos))
             continue;
         const double shift = scale.tens + scale.twos * log10(2);
-        if (!is_mantissa(file, bytes) || (i && !is_mantissa(stored, bytes)) ||
-            !(shift > 0 ? may_be_smaller : stored->fractions))
-            continue;
-        /* A header rarely changes its unit. Whole numbers without a prefix are the likeliest. */
-        const double tolerance = !k->unit.n ? 0.5 : i || stored->fractions ? 1 : 1.5;
-        if (fabs(shift) >= 2 && fits_shifted(file, stored, shift, tolerance))
+        /* A row of units keeps its prefix whatever the size of the numbers is. */
+        const bool plausible = !k->unit.n ||
+                               (shift < 0 ? stored->fractions
+                                          : !stored->fractions || is_mantissa(file, bytes));
+        if (plausible && (shift < 0 || may_be_smaller) && fabs(shift) >= 2 &&
+            fits_shifted(file, stored, shift, fmin(2, fabs(shift) - 1)))
             return refuse_unit(csv, k, unit, pow(10, stored->largest), err);
     }
     return TSM_OK;

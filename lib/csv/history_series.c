@@ -162,16 +162,6 @@ static bool has_rows(const struct comparison *c, int64_t first, int64_t last)
     return any;
 }
 
-/* Returns true if the points only touch a stored period, as daily files do that share midnight. */
-static bool only_touches(const struct comparison *c, size_t points, size_t limit)
-{
-    const double reach = (double)c->times.last - (double)c->times.first + TSM_WEEK;
-    const struct tsm_csv_period near = tsm_csv_widen(c->times, reach, reach);
-    return !c->inner && points > 2 * c->rows && c->stored.n < limit &&
-           (has_rows(c, near.first, c->times.first - 1) ||
-            has_rows(c, c->times.last + 1, near.last));
-}
-
 /* Returns a period without stored rows that covers the points, or an empty one. It tries twice the
  * length of the previous gap, in the direction of the file, so a long file needs few requests. */
 static struct tsm_csv_period next_gap(const struct comparison *c, struct tsm_csv_period previous)
@@ -217,15 +207,25 @@ static int refuse_hour(const struct comparison *c, struct tsm_err *err)
 static int refuse(const struct comparison *c, const struct tsm_csv_column *label,
                   struct tsm_err *err)
 {
-    struct tsm_buf command = {0};
-    tsm_csv_add_retagging(c->csv, c->measurement, label->name, &command);
+    const struct tsm_csv_table *t = c->csv->table;
+    struct tsm_buf remedy = {0}, tags = {0};
+    if (c->csv->context.known->ask) {
+        tsm_buf_puts(&remedy, "load the file again after you run: ");
+        tsm_csv_add_retagging(c->csv, c->measurement, label->name, &remedy);
+    } else { /* The rows are those of this run, and there is no database to edit. */
+        for (size_t i = 0; i < t->ntags; i++)
+            tsm_csv_add_name(&tags, t->columns[t->tags[i].column].name);
+        tsm_csv_add_name(&tags, label->name);
+        tsm_buf_puts(&remedy, "give");
+        tsm_csv_add_option(&remedy, "tags", tsm_buf_view(&tags));
+    }
     int rc = tsm_err_set(err, TSM_EUSAGE,
                          "the rows of '%.*s' would replace stored ones with another '%.*s' and "
-                         "other numbers; --duplicates last allows that; to keep both, load the "
-                         "file again after you run: %s",
+                         "other numbers; --duplicates last allows that; to keep both, %s",
                          TSM_CSV_SHOWN(label->constant), TSM_CSV_SHOWN(label->name),
-                         tsm_buf_cstr(&command));
-    tsm_buf_release(&command);
+                         tsm_buf_cstr(&remedy));
+    tsm_buf_release(&remedy);
+    tsm_buf_release(&tags);
     return rc;
 }
 
@@ -241,9 +241,23 @@ static bool needs_check(const struct tsm_csv *csv, struct tsm_csv_period times)
     return any || find_hour(csv, times);
 }
 
+/* Returns the times before or after the earlier CSV files of the run, on the side of `times`. */
+static struct tsm_csv_period outside_run(const struct tsm_csv *csv, struct tsm_csv_period times)
+{
+    const struct tsm_csv_period run = *tsm_csv_known_period(csv->context.known,
+                                                            csv->table->measurement);
+    if (!run.any)
+        return (struct tsm_csv_period){true, INT64_MIN, INT64_MAX};
+    if (times.first > run.last)
+        return (struct tsm_csv_period){true, run.last + 1, INT64_MAX};
+    return (struct tsm_csv_period){times.last < run.first, INT64_MIN, run.first - 1};
+}
+
 int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points,
                             struct tsm_csv_period times, struct tsm_err *err)
 {
+    if (!csv->context.known->ask && !csv->points && !find_hour(csv, times))
+        csv->checked = outside_run(csv, times); /* Without a database there are no other rows. */
     if (!needs_check(csv, times))
         return TSM_OK;
     const size_t n = csv->table->ncolumns;
@@ -263,18 +277,20 @@ int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points
     c.other_hour |= note_hour(&c, points);
     bool unlike;
     const struct tsm_csv_column *label = find_other_label(&c, &unlike);
-    const bool overlaps = c.rows && !(label && only_touches(&c, points->n, request.limit));
+    /* Daily files may share midnight, which says nothing about their other rows. */
+    const bool overlaps = label ? c.inner : c.rows;
     /* The first overlap decides for the whole file. Until then, the known gap needs no request. */
     csv->checked = overlaps  ? (struct tsm_csv_period){true, INT64_MIN, INT64_MAX}
                    : gap.any ? gap
                              : times;
     csv->checked.any = overlaps || !c.stored.n;
-    int rc = c.other_hour                  ? refuse_hour(&c, err)
-             : label && overlaps && unlike ? refuse(&c, label, err)
-                                           : TSM_OK;
+    int rc = c.other_hour      ? refuse_hour(&c, err)
+             : label && unlike ? refuse(&c, label, err)
+                               : TSM_OK;
     if (rc == TSM_OK && label)
-        tsm_csv_tell(csv, overlaps || unlike ? TSM_CSV_LOSS : TSM_CSV_HINT, 0,
-                     "rows of '%.*s' replace stored ones with another '%.*s'",
+        tsm_csv_tell(csv,
+                     overlaps || 2 * c.rows >= points->n || c.changed ? TSM_CSV_LOSS : TSM_CSV_HINT,
+                     0, "rows of '%.*s' replace stored ones with another '%.*s'",
                      TSM_CSV_SHOWN(label->constant), TSM_CSV_SHOWN(label->name));
     tsm_map_release(&c.places);
     tsm_buf_release(&c.key);

@@ -34,5 +34,7 @@ int tsm_jsonl_settle(struct tsm_jsonl *j, struct tsm_csv_part *part, uint64_t li
                      struct tsm_err *err);
 /* Reports the tags and fields that options name but no input line had, and frees the reader. */
 void tsm_jsonl_close(struct tsm_jsonl *j);
+/* Returns true if corrected options may yet store more of the lines that were read. */
+bool tsm_jsonl_may_need_reload(const struct tsm_jsonl *j);
 
 #endif

@@ -588,6 +588,15 @@ struct tsm_jsonl *tsm_jsonl_new(struct tsm_csv *csv)
     return j;
 }
 
+bool tsm_jsonl_may_need_reload(const struct tsm_jsonl *j)
+{
+    /* Without a table the lines have no times, so a second load would store them twice. */
+    for (size_t i = 0; i < j->nrules && j->csv->table; i++)
+        if (j->rules[i].role == TSM_CSV_FIELD && !j->rules[i].used)
+            return true;
+    return !j->csv->points;
+}
+
 void tsm_jsonl_close(struct tsm_jsonl *j)
 {
     struct tsm_csv *csv = j->csv;

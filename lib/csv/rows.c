@@ -168,10 +168,9 @@ static enum reading check_digits(struct parsing *p, const struct tsm_csv_kind *k
         o->rounded_line = o->rounded_line ? o->rounded_line : p->s.line;
         return VALUE;
     }
-    tsm_buf_printf(&p->s.cause,
-                   "a float would lose digits; give --types '%.*s:float' to round, or integer: ",
-                   TSM_CSV_SHOWN(k->name));
-    fault(p, "", plain);
+    tsm_buf_puts(&p->s.cause, "a float would lose digits; give");
+    tsm_csv_add_item(&p->s.cause, "types", p->csv->opt->types, k->name, TSM_STR("float"));
+    fault(p, " to round, or integer: ", plain);
     return WRONG;
 }
 

@@ -323,7 +323,8 @@ time,v\n@,1 W\n@,2 V\n|--units v:W|v|--null '2 V'|--units v:W|v=1
 time,v\n@,1.5\n@,"2,5"\n||v|--decimal ,||v=1.5 v=2.5
 time;v\n@;1,234\n||v|--decimal .||v=1234
 time;v\n@;950\n@;1.200\n||v|--decimal .||v=950 v=1.2
-time,v\n@,0.5\n@,9007199254740993\n||v|--types 'v:float'||v=0.5 v=9007199254740992
+time,v\n@,0.5\n@,9007199254740993\n||v|--types v:float||v=0.5 v=9007199254740992
+time,it's\n@,0.5\n@,9007199254740993\n||it|--types 'it'\''s:float'||it's=0.5 it's=9007199254740992
 time,k\n@,a\\\n|--tags k|k|--fields|k|k="a\\"
 time,k\n@,a#!~#\n|--tags k|k|--fields|k|k="a#!~#"
 time,k,v\n@,,1\n|--measurement-column k|k|--measurement|m|v=1

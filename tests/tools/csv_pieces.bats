@@ -139,11 +139,44 @@ stations() {
     [[ $output == *"replace stored ones with another 's'"* ]]
 }
 
-@test "files that share only a border row are one source" {
-    piece 0 'time,s,v\nD3,b,3\nD4,b,4\nD5,b,0'
+@test "files with another label may share a border row only if its numbers agree" {
+    piece 0 'time,s,v\nD3,b,3\nD4,b,4\nD5,b,5'
     piece 0 'time,s,v\nD5,c,5\nD6,c,6\nD7,c,7'
-    piece 0 'time,s,v\nD1,a,1\nD2,a,2\nD3,a,9'
+    piece 2 'time,s,v\nD9,d,9\nD8,d,8\nD7,d,1'
+    piece 2 'time,s,v\nD1,a,1\nD2,a,2\nD3,a,9'
+    values '3 4 5 6 7'
+    piece 0 'time,s,v\nD1,a,1\nD2,a,2\nD3,a,9' --duplicates last
     values '1 2 9 4 5 6 7'
+}
+
+@test "another prefix is noticed although the readings have changed too" {
+    for row in '1.5 kW 20 W 0.02' '20 W 1.5 kW 1500' '1.5 kW 1600 W 1.6' '950 W 0.9 kW 900'; do
+        read -r a old b new converted <<<"$row"
+        for form in 'time,v\nDAY,NUMBER UNIT' 'time,v\n,UNIT\nDAY,NUMBER'; do
+            piece 0 "$(sed "s/DAY/D1/; s/NUMBER/$a/; s/UNIT/$old/" <<<"$form")"
+            piece 2 "$(sed "s/DAY/D2/; s/NUMBER/$b/; s/UNIT/$new/" <<<"$form")"
+            follow "$old"
+            values "$a $converted"
+            rm -r data
+        done
+    done
+}
+
+@test "small whole numbers do not hide a point that marks thousands" {
+    piece 0 'time;v\nD1;10\nD2;30\nD3;14.800' --decimal ,
+    piece 2 'time;v\nD4;20\nD5;15.300'
+    follow
+    values '10 30 14800 20 15300'
+}
+
+@test "a misspelt field does not advance the checkpoint" {
+    piece 2 'time,v,w\nD1,1,2' --checkpoint saved --fields w,typo
+    piece 0 'time,v,w\nD1,1,2' --checkpoint saved --fields w,v
+    echo '{"time":1800000000,"v":3,"w":4}' >m.jsonl
+    run -0 tsm-ingest "${place[@]}" --checkpoint saved --fields w,typo m.jsonl
+    [[ $output == *"no line has a tag or field 'typo'"* ]]
+    tsm-ingest "${place[@]}" --checkpoint saved --fields w,v m.jsonl
+    values '1 3'
 }
 
 @test "a single row does not replace that of another hour" {
@@ -271,7 +304,7 @@ stations() {
     launch 0 tsm-raftd -d node --log-queries-after 1ns
     ready 0
     place=(-H "$(url 0)" -b db)
-    piece 0 'time,s,v\n1700000007,north,1\n1800000000,north,1'
+    piece 0 'time,s,v\n1700000000,north,1\n1800000000,north,1'
     { echo time,s,v && seq -f '%.0f,south,2' 1700200000 -1 1700000000; } >m.csv
     run -2 tsm-ingest "${place[@]}" --memory 32M m.csv
     grep 'SELECT \*' log0 | tee asked

@@ -178,3 +178,11 @@ END
     run -2 query --measurement m 'SELECT sum(v) FROM m' a.csv b.csv
     [[ $output == *'--decimal ,'* ]]
 }
+
+@test "another station is noticed at the end of a long earlier file" {
+    { echo time,site,v && seq -f '%.0f,north,1' 1700000001 1700100000; } >a.csv
+    printf 'time,site,v\n1700099000,south,7\n' >b.csv
+    run -2 query --memory 32M --measurement m 'SELECT sum(v) FROM m' a.csv b.csv
+    [[ $output == *'give --tags site'* ]]
+    [ "$(query --measurement m --tags site 'SELECT sum(v) FROM m' a.csv b.csv)" = 0,100007 ]
+}

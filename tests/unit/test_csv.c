@@ -159,8 +159,7 @@ static void no_digit_is_lost(void **state)
           M);
     CHECK("v", "1.5\n9007199254740993\n",
           "1 m v=1.5 42\n!2 unable to parse '9007199254740993': a float would lose digits; give "
-          "--types 'v:float' to round, or integer: 9007199254740993 (column 'v')" RETYPE
-          "v:string\n",
+          "--types v:float to round, or integer: 9007199254740993 (column 'v')" RETYPE "v:string\n",
           M);
     assert_false(tsm_csv_loses_digits(TSM_STR("100000000000000000000000"), 1e23));
     assert_false(tsm_csv_is_rounded(TSM_STR("1.000000000000000056e-01"), 0.1));

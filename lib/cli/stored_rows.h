@@ -1,6 +1,6 @@
-/* tsm-ingest/stored_rows.h: reads the stored rows with which a CSV file is compared. */
-#ifndef TSM_INGEST_STORED_ROWS_H
-#define TSM_INGEST_STORED_ROWS_H
+/* cli/stored_rows.h: reads the stored rows with which a CSV file is compared. */
+#ifndef TSM_CLI_STORED_ROWS_H
+#define TSM_CLI_STORED_ROWS_H
 
 #include "cli/asker.h"
 #include "cli/options.h"

@@ -1,5 +1,5 @@
-/* tsm-ingest/stored_rows.c: turns a request for rows into a SELECT, and its result into points. */
-#include "tsm-ingest/stored_rows.h"
+/* cli/stored_rows.c: turns a request for rows into a SELECT, and its result into points. */
+#include "cli/stored_rows.h"
 
 #include <inttypes.h>
 
