@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "base/map.h"
 #include "base/sort.h"
 #include "query/plan/condition.h"
 #include "query/plan/plan_units.h"
@@ -23,18 +22,10 @@ static int compare_by_name(const void *x, const void *y)
     return c ? c : (a->index > b->index) - (a->index < b->index);
 }
 
-/* The first bytes of the first dimension's value, filled up with zeros. They mostly decide the
- * order of sets, whose values are scattered over memory. */
-struct beginning {
-    uint64_t high, low;
-};
-
 struct local_set {                /* a set of the unit, while the sets are being found */
     const struct tsm_str *values; /* of the dimensions */
     uint32_t nseries;
-    uint32_t renumbered;
-    struct beginning first;
-    struct tsm_str limit_key; /* for SLIMIT */
+    uint32_t next; /* where arrange() puts its next series; UINT32_MAX: SLIMIT omits the set */
 };
 
 struct listing {
@@ -70,15 +61,33 @@ void tsm_unit_find_readable(struct tsm_unit *u, struct tsm_plan *p)
 }
 
 /* Gets the values of the plan's tags in this series. */
-static void pick_values(struct listing *l, struct tsm_str *values)
+static int pick_values(struct listing *l, struct tsm_str key, struct tsm_str *values)
 {
-    size_t t = 0;
-    for (size_t i = 0; i < l->p->ntags; i++) {
+    if (l->p->ntags == 1) {
+        values[0] = tsm_tag_value_in(key, l->tags[0].name, &l->p->arena);
+        return TSM_OK;
+    }
+    int code = tsm_tag_list_parse(&l->parsed, key, &l->p->arena, l->err);
+    for (size_t i = 0, t = 0; i < l->p->ntags && !code; i++) {
         const struct by_name *want = &l->tags[i];
         int c = -1;
         while (t < l->parsed.n && (c = tsm_str_cmp(l->parsed.items[t].key, want->name)) < 0)
             t++;
         values[want->index] = c == 0 ? l->parsed.items[t++].value : TSM_STR("");
+    }
+    return code;
+}
+
+enum { KEYS_AT_ONCE = 16 };
+
+/* Looks up the keys of the next series together, so that their cache misses overlap. */
+static void fetch_keys(const struct tsm_unit *u, size_t from, struct tsm_str keys[KEYS_AT_ONCE])
+{
+    for (size_t i = 0; i < KEYS_AT_ONCE && from + i < u->choice->nseries; i++) {
+        const struct tsm_shard_series *s = &u->choice->series[from + i];
+        keys[i] = tsm_shard_key_series(u->shard, s->first, s->key_len);
+        __builtin_prefetch(keys[i].p + keys[i].n / 3);
+        __builtin_prefetch(keys[i].p + keys[i].n / 3 * 2);
     }
 }
 
@@ -171,18 +180,12 @@ static struct tsm_str make_limit_key(struct listing *l, const struct tsm_str *va
 }
 
 struct set_list {
+    const struct listing *l;
     struct local_set *items;
     size_t n, cap;
-    struct tsm_map map;
-    uint32_t *of; /* per series */
+    struct tsm_name_set keys; /* per set: its values, each followed by a zero byte */
+    uint32_t *of;             /* per series */
 };
-
-static struct beginning beginning_of(struct tsm_str value)
-{
-    uint8_t bytes[16] = {0};
-    memcpy(bytes, value.p, value.n < sizeof bytes ? value.n : sizeof bytes);
-    return (struct beginning){tsm_get_be64(bytes), tsm_get_be64(bytes + 8)};
-}
 
 /* The number of the set for a series with these values. Those of a new set move to the arena, where
  * they are read much faster than from keys all over a file. */
@@ -197,17 +200,12 @@ static uint32_t find_set(struct listing *l, struct set_list *sets, struct tsm_st
         tsm_buf_byte(&l->group_key, 0);
     }
     struct tsm_str key = tsm_buf_view(&l->group_key);
-    uint64_t hash = tsm_hash(key);
-    uint32_t at = tsm_map_get(&sets->map, key, hash);
-    if (at != TSM_MAP_NONE)
+    uint32_t at = (uint32_t)tsm_name_set_add(&sets->keys, key, 0);
+    if (at < sets->n)
         return at;
-    at = (uint32_t)sets->n;
     TSM_GROW(sets->items, sets->n + 1, sets->cap);
     sets->items[sets->n++] = (struct local_set){.values = values};
-    if (l->p->ndimensions)
-        sets->items[at].first = beginning_of(values[l->dimensions[0]]);
-    key = tsm_arena_str(&l->p->arena, key);
-    tsm_map_put(&sets->map, key, hash, at);
+    key = sets->keys.items[at].s = tsm_arena_str(&l->p->arena, key);
     for (size_t d = 0; d < l->p->ndimensions; d++) {
         values[l->dimensions[d]].p = key.p;
         key.p += values[l->dimensions[d]].n + 1;
@@ -267,6 +265,7 @@ static int select_series(struct listing *l, struct tsm_unit *u, struct tsm_perio
     u->values = tsm_realloc_array(NULL, most * nt + 1, sizeof *u->values);
     sets->of = tsm_realloc_array(NULL, most + 1, sizeof *sets->of);
     uint32_t set = 0;
+    struct tsm_str keys[KEYS_AT_ONCE] = {0};
     if (most)
         find_places(l, u);
     for (size_t i = 0; i < most; i++) {
@@ -274,15 +273,12 @@ static int select_series(struct listing *l, struct tsm_unit *u, struct tsm_perio
         struct tsm_plan_series s = {found->first, found->nkeys, found->key_len, TSM_NO_FILTER};
         struct tsm_str *values = u->values + u->nseries * nt;
         stop = tsm_control_round(p->control, &p->rounds, l->err);
+        if (nt && i % KEYS_AT_ONCE == 0)
+            fetch_keys(u, i, keys);
+        if (nt && !stop)
+            stop = pick_values(l, keys[i % KEYS_AT_ONCE], values);
         if (stop)
             return stop;
-        if (nt) {
-            int code = tsm_tag_list_parse(&l->parsed, tsm_plan_series_key(u, &s), &p->arena,
-                                          l->err);
-            if (code)
-                return code;
-            pick_values(l, values);
-        }
         if (l->condition) {
             bool in;
             int code = tsm_condition_ask(l->condition, p, u->name, values, &in, &s.filter, l->err);
@@ -318,18 +314,20 @@ static int select_living(struct listing *l, struct tsm_unit *u, struct set_list 
     return select_series(l, u, TSM_ALWAYS, sets);
 }
 
+enum { PREFIX = 20 };
+
 struct ordered_set {
-    const struct listing *l;
-    const struct tsm_str *values;
-    struct tsm_str limit_key;
+    /* The first bytes of the first dimension's value, filled up with zeros. They mostly decide the
+     * order of sets, whose values are scattered over memory. */
+    uint8_t prefix[PREFIX];
     uint32_t set;
-    struct beginning first;
 };
 
-static int compare_limit_keys(const void *x, const void *y)
+static int compare_limit_keys(const void *x, const void *y, void *ctx)
 {
     const struct ordered_set *a = x, *b = y;
-    return tsm_str_cmp(a->limit_key, b->limit_key);
+    const struct tsm_str *keys = ctx;
+    return tsm_str_cmp(keys[a->set], keys[b->set]);
 }
 
 static int compare_values(const struct listing *l, const struct tsm_str *x, const struct tsm_str *y)
@@ -342,32 +340,65 @@ static int compare_values(const struct listing *l, const struct tsm_str *x, cons
     return 0;
 }
 
-static int compare_sets(const void *x, const void *y)
+static int compare_sets(const void *x, const void *y, void *ctx)
 {
     const struct ordered_set *a = x, *b = y;
-    if (a->first.high != b->first.high)
-        return a->first.high < b->first.high ? -1 : 1;
-    if (a->first.low != b->first.low)
-        return a->first.low < b->first.low ? -1 : 1;
-    return compare_values(a->l, a->values, b->values);
+    const struct set_list *sets = ctx;
+    int c = memcmp(a->prefix, b->prefix, PREFIX);
+    return c ? c : compare_values(sets->l, sets->items[a->set].values, sets->items[b->set].values);
+}
+
+/* Sorts sets whose prefixes agree in the first `depth` bytes, with an in-place radix sort. */
+static void sort_sets(struct set_list *sets, struct ordered_set *order, size_t n, size_t depth)
+{
+    enum { FEW = 4, BUCKETS = 256 };
+    if (n <= FEW || depth == PREFIX) {
+        qsort_r(order, n, sizeof *order, compare_sets, sets);
+        return;
+    }
+    uint32_t count[BUCKETS] = {0}, next[BUCKETS] = {0};
+    uint8_t least = UINT8_MAX;
+    for (size_t i = 0; i < n; i++) {
+        uint8_t b = order[i].prefix[depth];
+        count[b]++;
+        least = b < least ? b : least;
+    }
+    for (uint32_t b = least, from = 0; from < n; from += count[b++])
+        next[b] = from;
+    for (size_t b = least, from = 0; from < n; from += count[b++]) {
+        while (count[b] < n && next[b] < from + count[b]) {
+            struct ordered_set *here = &order[next[b]], moved = *here;
+            struct ordered_set *there = &order[next[here->prefix[depth]]++];
+            *here = *there;
+            *there = moved;
+        }
+        if (count[b] > 1)
+            sort_sets(sets, order + from, count[b], depth + 1);
+    }
 }
 
 /* Applies SLIMIT and SOFFSET. influxd does this in each shard. An offset without a limit leaves
  * nothing, as in influxd. */
-static void limit_sets(struct ordered_set *order, size_t *n, int64_t slimit, int64_t soffset)
+static void limit_sets(struct listing *l, const struct set_list *sets, struct ordered_set *order,
+                       size_t *n)
 {
+    int64_t slimit = l->slimit, soffset = l->soffset;
     if (slimit == 0 && soffset == 0)
         return;
-    tsm_sort(order, *n, sizeof *order, compare_limit_keys);
+    struct tsm_str *keys = tsm_realloc_array(NULL, *n, sizeof *keys);
+    for (size_t i = 0; i < *n; i++)
+        keys[i] = make_limit_key(l, sets->items[i].values);
+    qsort_r(order, *n, sizeof *order, compare_limit_keys, keys);
     /* number of the key; sets that top() or bottom() has split have the same key */
     int64_t number = -1;
     size_t kept = 0;
     for (size_t i = 0; i < *n; i++) {
-        number += i == 0 || !tsm_str_eq(order[i].limit_key, order[i - 1].limit_key);
+        number += i == 0 || !tsm_str_eq(keys[order[i].set], keys[order[i - 1].set]);
         if (number >= soffset && number - soffset < slimit)
             order[kept++] = order[i];
     }
     *n = kept;
+    tsm_free(keys);
 }
 
 /* Puts the series in order, set by set. The sets are in the order of their values. Removes those
@@ -380,17 +411,15 @@ static int arrange(struct listing *l, struct tsm_unit *u, struct set_list *sets,
     u->nsets = n;
     u->sets = tsm_arena_calloc(&p->arena, n * sizeof *u->sets);
     for (size_t i = 0; i < sets->n; i++)
-        sets->items[i].renumbered = UINT32_MAX;
+        sets->items[i].next = UINT32_MAX;
     uint32_t total = 0;
     for (size_t i = 0; i < n; i++) {
-        sets->items[order[i].set].renumbered = (uint32_t)i;
-        u->sets[i].from = u->sets[i].to = total;
+        u->sets[i].from = sets->items[order[i].set].next = total;
         total += sets->items[order[i].set].nseries;
+        u->sets[i].to = total;
     }
-    if (sets->n == 1 && n == 1) { /* in place already */
-        u->sets[0].to = total;
+    if (sets->n == 1 && n == 1) /* in place already */
         return TSM_OK;
-    }
     int code = have_room(p, total, l->err);
     if (code)
         return code;
@@ -398,10 +427,10 @@ static int arrange(struct listing *l, struct tsm_unit *u, struct set_list *sets,
     uint32_t *keys = tsm_realloc_array(NULL, total * nf + 1, sizeof *keys);
     struct tsm_str *values = tsm_realloc_array(NULL, total * nt + 1, sizeof *values);
     for (size_t i = 0; i < u->nseries; i++) {
-        uint32_t set = sets->items[sets->of[i]].renumbered;
-        if (set == UINT32_MAX)
+        struct local_set *set = &sets->items[sets->of[i]];
+        if (set->next == UINT32_MAX)
             continue;
-        size_t to = u->sets[set].to++;
+        size_t to = set->next++;
         series[to] = u->series[i];
         memcpy(keys + to * nf, u->keys + i * nf, nf * sizeof *keys);
         memcpy(values + to * nt, u->values + i * nt, nt * sizeof *values);
@@ -419,56 +448,51 @@ static int arrange(struct listing *l, struct tsm_unit *u, struct set_list *sets,
 static int list_unit(void *listing, struct tsm_unit *u)
 {
     struct listing *l = listing;
-    int64_t slimit = l->slimit, soffset = l->soffset;
-    struct set_list sets = {0};
+    struct set_list sets = {.l = l};
     tsm_unit_find_readable(u, l->p);
     int code = select_living(l, u, &sets);
+    tsm_name_set_release(&sets.keys);
     if (!code) {
         struct ordered_set *order = tsm_realloc_array(NULL, sets.n + 1, sizeof *order);
         size_t n = sets.n;
         bool sorted = true;
         for (size_t i = 0; i < n; i++) {
-            order[i] = (struct ordered_set){
-                l, sets.items[i].values, {0}, (uint32_t)i, sets.items[i].first};
-            if (slimit || soffset)
-                order[i].limit_key = make_limit_key(l, sets.items[i].values);
-            sorted = sorted && (i == 0 || compare_sets(&order[i - 1], &order[i]) < 0);
+            struct tsm_str first = l->p->ndimensions ? sets.items[i].values[l->dimensions[0]]
+                                                     : TSM_STR("");
+            order[i] = (struct ordered_set){.set = (uint32_t)i};
+            memcpy(order[i].prefix, first.p, first.n < PREFIX ? first.n : PREFIX);
+            sorted = sorted && (i == 0 || compare_sets(&order[i - 1], &order[i], &sets) < 0);
         }
-        limit_sets(order, &n, slimit, soffset);
-        if (!sorted || slimit || soffset)
-            tsm_sort(order, n, sizeof *order, compare_sets);
+        limit_sets(l, &sets, order, &n);
+        if (!sorted || l->slimit || l->soffset)
+            sort_sets(&sets, order, n, 0);
         code = arrange(l, u, &sets, order, n);
         tsm_free(order);
     }
     tsm_free(sets.items);
     tsm_free(sets.of);
-    tsm_map_release(&sets.map);
     return code;
 }
 
 /* ---- groups ---------------------------------------------------------------------------------- */
 
-struct ranked { /* a set, while its group is being found */
-    const struct listing *l;
-    const struct tsm_unit *u;
-    uint32_t unit, set;
-};
-
-static const struct tsm_str *set_values(const struct ranked *r)
+static const struct tsm_str *set_values(const struct tsm_plan *p, const struct tsm_plan_member *m)
 {
-    return r->u->values + (size_t)r->u->sets[r->set].from * r->l->p->ntags;
+    const struct tsm_unit *u = &p->units[m->unit];
+    return u->values + (size_t)u->sets[m->set].from * p->ntags;
 }
 
-static int compare_groups(const struct ranked *a, const struct ranked *b)
+static int compare_groups(const struct listing *l, const struct tsm_plan_member *a,
+                          const struct tsm_plan_member *b)
 {
-    int c = tsm_str_cmp(a->u->name, b->u->name);
-    return c ? c : compare_values(a->l, set_values(a), set_values(b));
+    int c = tsm_str_cmp(l->p->units[a->unit].name, l->p->units[b->unit].name);
+    return c ? c : compare_values(l, set_values(l->p, a), set_values(l->p, b));
 }
 
-static int compare_ranked(const void *x, const void *y)
+static int compare_members(const void *x, const void *y, void *listing)
 {
-    const struct ranked *a = x, *b = y;
-    int c = compare_groups(a, b);
+    const struct tsm_plan_member *a = x, *b = y;
+    int c = compare_groups(listing, a, b);
     return c ? c : (a->unit > b->unit) - (a->unit < b->unit);
 }
 
@@ -478,46 +502,43 @@ static int make_groups(struct listing *l)
     size_t total = 0;
     for (size_t u = 0; u < p->nunits; u++)
         total += p->units[u].nsets;
-    int code = tsm_account_fits_array(total,
-                                      sizeof(struct ranked) + sizeof *p->groups +
-                                          sizeof *p->members +
-                                          p->ndimensions * sizeof(struct tsm_tag),
-                                      l->err);
+    int code = tsm_account_fits_array(
+        total, sizeof *p->groups + sizeof *p->members + p->ndimensions * sizeof(struct tsm_tag),
+        l->err);
     if (code)
         return code;
-    struct ranked *all = tsm_realloc_array(NULL, total + 1, sizeof *all);
+    struct tsm_plan_member *all = tsm_arena_alloc(&p->arena, (total + 1) * sizeof *all);
     bool sorted = true;
     size_t n = 0;
     for (size_t u = 0; u < p->nunits; u++) {
         for (size_t s = 0; s < p->units[u].nsets; s++) {
-            all[n] = (struct ranked){l, &p->units[u], (uint32_t)u, (uint32_t)s};
+            all[n] = (struct tsm_plan_member){(uint32_t)u, (uint32_t)s};
             /* the sets of a unit ascend */
-            sorted = sorted && (n == 0 || s > 0 || compare_ranked(&all[n - 1], &all[n]) < 0);
+            sorted = sorted && (n == 0 || s > 0 || compare_members(&all[n - 1], &all[n], l) < 0);
             n++;
         }
     }
     if (!sorted)
-        tsm_sort(all, n, sizeof *all, compare_ranked);
+        qsort_r(all, n, sizeof *all, compare_members, l);
 
     p->groups = tsm_arena_calloc(&p->arena, (n + 1) * sizeof *p->groups);
-    p->members = tsm_arena_alloc(&p->arena, (n + 1) * sizeof *p->members);
+    p->members = all;
     p->nmembers = n;
     struct tsm_plan_group *g = NULL;
     for (size_t i = 0; i < n; i++) {
-        if (i == 0 || all[i - 1].unit == all[i].unit || compare_groups(&all[i - 1], &all[i]) != 0) {
+        if (i == 0 || all[i - 1].unit == all[i].unit ||
+            compare_groups(l, &all[i - 1], &all[i]) != 0) {
             g = &p->groups[p->ngroups++];
-            g->name = all[i].u->name;
+            g->name = p->units[all[i].unit].name;
             g->first_set = i;
             g->tags = tsm_arena_alloc(&p->arena, p->ndimensions * sizeof *g->tags);
             for (size_t d = 0; d < p->ndimensions; d++)
                 g->tags[d] = (struct tsm_tag){p->dimensions[d],
-                                              set_values(&all[i])[l->dimensions[d]]};
+                                              set_values(p, &all[i])[l->dimensions[d]]};
         }
         g->nsets++;
-        p->members[i] = (struct tsm_plan_member){all[i].unit, all[i].set};
         p->units[all[i].unit].sets[all[i].set].group = (uint32_t)(p->ngroups - 1);
     }
-    tsm_free(all);
     return TSM_OK;
 }
 
