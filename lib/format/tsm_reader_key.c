@@ -117,7 +117,8 @@ size_t tsm_reader_entries(const struct tsm_reader *r, size_t i)
     return n - 1 < TSM_MAX_ENTRIES ? n : 1;
 }
 
-static inline struct tsm_entry stored_entry(const struct tsm_reader *r, size_t i, size_t entry)
+__attribute__((always_inline)) static inline struct tsm_entry
+stored_entry(const struct tsm_reader *r, size_t i, size_t entry)
 {
     if (!r->dense) {
         const uint8_t *first = record_of(r, i) + 3,
@@ -143,7 +144,13 @@ struct tsm_entry tsm_reader_entry(const struct tsm_reader *r, size_t i, size_t e
     struct tsm_entry e = stored_entry(r, i, entry);
     if (e.size <= CRC_SIZE || e.offset > r->size || e.size > r->size - e.offset || e.tmin > e.tmax)
         return (struct tsm_entry){.size = BLOCK_MIN}; /* the header, which fails as a block */
-    return e;
+    /* With `return e`, GCC copies through the stack, and the processor stalls on that copy. */
+    return (struct tsm_entry){.tmin = e.tmin,
+                              .tmax = e.tmax,
+                              .offset = e.offset,
+                              .size = e.size,
+                              .block = e.block,
+                              .type = e.type};
 }
 
 size_t tsm_reader_entry_at(const struct tsm_reader *r, size_t i, size_t from, int64_t t)

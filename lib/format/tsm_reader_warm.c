@@ -24,3 +24,9 @@ void tsm_reader_warm_last(const struct tsm_reader *r, size_t i)
     __builtin_prefetch(summary);
     __builtin_prefetch(summary + TSM_SUMMARY_RECORD - 1);
 }
+
+void tsm_reader_warm_place(const struct tsm_reader *r, size_t i)
+{
+    if (!r->dense && r->summaries && i < r->nkeys)
+        __builtin_prefetch(r->places + i * TSM_KEY_PLACE);
+}

@@ -7,5 +7,7 @@
 /* Prefetches the type of key i, and the index entry and summary of its last block, into the CPU
  * cache. Does nothing for a dense file, a file without summaries, or the last key. */
 void tsm_reader_warm_last(const struct tsm_reader *r, size_t i);
+/* Prefetches the offset of key i, which tsm_reader_warm_last() would otherwise wait for. */
+void tsm_reader_warm_place(const struct tsm_reader *r, size_t i);
 
 #endif

@@ -291,6 +291,26 @@ END
     [ "${#lines[@]}" = 8 ]
 }
 
+@test "many groups are sorted by their tags, and direct_rows does not change their rows" {
+    # The keys are not in the order of h. Some series lack an interval, or one field in it.
+    awk 'BEGIN { split("x é a_prefix_of_more_than_twenty_bytes", prefix)
+        for (i = 0; i < 1500; i++) for (t = 0; t < 4; t++) if (i % 7 != t)
+            printf "m,a=%d,h=%s%d v=%d%s %d\n", i % 13, prefix[i % 3 + 1], i % 1401, i + t,
+                (i % 11 == t ? "" : ",w=" t "i"), t }' >points
+    tsm-ingest -q -d data -b db points
+    local fill q
+    for fill in null none 7 previous linear; do
+        q="SELECT mean(v) * 2, count(w) FROM m WHERE time >= 0 AND time < 4
+            GROUP BY time(1ns), h fill($fill)"
+        tsm-query -d data -b db -f json "$q" >direct
+        TSM_TEST_DISABLE=direct_rows tsm-query -d data -b db -f json "$q" | cmp - direct
+    done
+    diff <(grep -o '"h":"[^"]*' direct | cut -d '"' -f 4) \
+        <(sed 's/.*,h=//; s/ .*//' points | LC_ALL=C sort -u)
+    run -0 tsm-query -d data -b db -f json "EXPLAIN ANALYZE $q"
+    [[ $output == *direct_rows* ]]
+}
+
 @test "EXPLAIN ANALYZE names the optimizations that ran, and TSM_TEST_DISABLE turns them off" {
     printf 'm,h=%s v=%d %d\n' a 1 1 a 2 2 b 3 3 | tsm-ingest -q -d data -b db
     ran() {

@@ -356,6 +356,27 @@ static void make_calendar_query(struct tsm_buf *q)
         tsm_buf_printf(q, ")%s%s", below(2) ? " GROUP BY part" : "", order);
 }
 
+/* Each group has one series, and most of the ranges lie in one shard. */
+static void make_series_query(struct tsm_buf *q)
+{
+    static const char *const calls[] = {"mean(v)", "sum(c)", "count(s)", "stddev(v)", "max(i) + 1"};
+    static const char *const lengths[] = {"5m", "7m", "1h", "90m, 11m", "1d"};
+    static const char *const fills[] = {"null", "none", "7", "previous", "linear", "carry"};
+    int64_t from = START + below(STEPS) * STEP, to = from + below(60) * STEP;
+    bool nested = below(5) == 0;
+    tsm_buf_printf(q, "%sSELECT %s", nested ? "SELECT * FROM (" : "", ONE_OF(calls));
+    while (below(2))
+        tsm_buf_printf(q, ", %s", below(3) ? ONE_OF(calls) : any_call());
+    tsm_buf_puts(q, " FROM ");
+    if (below(4))
+        tsm_buf_puts(q, "m");
+    else
+        add_subquery(q);
+    tsm_buf_printf(q, " WHERE time >= %lld AND time <= %lld GROUP BY k, time(%s)", (long long)from,
+                   (long long)to, ONE_OF(lengths));
+    tsm_buf_printf(q, " fill(%s)%s", ONE_OF(fills), nested ? ") GROUP BY k" : "");
+}
+
 /* ---- asking ---------------------------------------------------------------------------------- */
 
 static atomic_uint ever_used;
@@ -443,6 +464,12 @@ static void split_measurement(void **state)
 {
     (void)state;
     compare(make_query, true, 300);
+}
+
+static void one_series_per_group(void **state)
+{
+    (void)state;
+    compare(make_series_query, false, 400);
 }
 
 static void calendar_and_formulas(void **state)
@@ -697,6 +724,7 @@ int main(void)
                                        cmocka_unit_test(limit_stops_the_scan),
                                        cmocka_unit_test(extremes_pass_over_worse_series),
                                        cmocka_unit_test(the_limit_only_counts),
+                                       cmocka_unit_test(one_series_per_group),
                                        cmocka_unit_test(each_optimization_has_run)};
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

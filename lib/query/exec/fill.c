@@ -117,7 +117,7 @@ void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
     if (!s->filling)
         return;
     s->gaps = in->skipped ? in->skipped[0] : 0;
-    int64_t low = tsm_window_at(c, call->from).start, high = tsm_window_at(c, call->to).start;
+    int64_t low = call->first_window, high = call->last_window;
     s->window = c->descending ? high : low;
     s->last = c->descending ? low : high;
     if (call->from == TSM_TIME_MIN) {

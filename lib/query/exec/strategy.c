@@ -5,6 +5,7 @@
 
 #include "query/exec/formulas.h"
 #include "query/exec/row_fill.h"
+#include "query/exec/window.h"
 #include "query/expr/functions.h"
 #include "base/banned.h"
 
@@ -36,6 +37,20 @@ static bool limits_intervals(const struct tsm_run *r)
 {
     return r->c->interval && r->c->stmt->limit && !r->plan->outer && !r->plan->grouped &&
            !r->c->months.length && !r->c->carry && !r->c->strict;
+}
+
+/* Whether each point of a function becomes a number in a row, in intervals of one length. */
+static bool shows_points_unchanged(const struct tsm_run *r)
+{
+    const struct tsm_compiled *c = r->c;
+    for (size_t i = 0; i < r->shape->ncalls; i++) {
+        const struct tsm_call *call = &r->shape->calls[i];
+        if (!call->known || call->nsteps || call->has_from || !tsm_type_is_number(call->out))
+            return false;
+    }
+    return c->interval && !tsm_windows_vary(c) && !c->descending && !c->nparts && !c->carry &&
+           !c->stmt->limit && !c->stmt->offset && !r->shape->naux && !r->plan->outer &&
+           !r->plan->grouped;
 }
 
 /* Of equal points influxd's heap keeps the one that it got first, which other columns can reveal:
@@ -159,6 +174,7 @@ static const struct {
     [TSM_USE_SERIES_PRUNING] = {"series_pruning", NULL},
     [TSM_USE_INTERVAL_TABLE] = {"interval_table", NULL},
     [TSM_USE_INTERVAL_LIMIT] = {"interval_limit", limits_intervals},
+    [TSM_USE_DIRECT_ROWS] = {"direct_rows", shows_points_unchanged},
     [TSM_USE_TOP_K] = {"top_k", keeps_best_points},
     [TSM_USE_RANK_SELECTION] = {"rank_selection", NULL},
     [TSM_USE_SUBQUERY_FLATTENING] = {"subquery_flattening", can_flatten},

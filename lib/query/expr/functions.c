@@ -318,12 +318,13 @@ void tsm_fold_summary(enum tsm_function fn, enum tsm_type type, struct tsm_parti
         one.v.u = s->sum.whole.low;
         break;
     case TSM_ACC_EXACT_SUM:
-        one.n = s->n;
+        begin_sum(p, fresh);
+        p->n += s->n;
         if (type == TSM_FLOAT)
-            tsm_exact_add(&one.sum, s->sum.parts, TSM_SUMMARY_PARTS, a);
+            tsm_exact_add(&p->sum, s->sum.parts, TSM_SUMMARY_PARTS, a);
         else
-            tsm_exact_add_integer(&one.sum, s->sum.whole.high, s->sum.whole.low, a);
-        break;
+            tsm_exact_add_integer(&p->sum, s->sum.whole.high, s->sum.whole.low, a);
+        return;
     case TSM_ACC_MIN:
     case TSM_ACC_MAX:
         one.v.u = kind == TSM_ACC_MIN ? s->min : s->max;

@@ -164,6 +164,14 @@ bool tsm_key_is_cut(const struct tsm_shard *s, size_t key)
     return false;
 }
 
+void tsm_key_warm_place(const struct tsm_shard *s, size_t key)
+{
+    if (s->places)
+        __builtin_prefetch(&s->first[key]);
+    else if (s->nfiles)
+        tsm_reader_warm_place(s->files[0], key);
+}
+
 void tsm_key_warm_last(const struct tsm_shard *s, size_t key)
 {
     struct tsm_place single;

@@ -23,6 +23,8 @@ bool tsm_key_end(const struct tsm_shard *shard, size_t key, int64_t tmin, int64_
                  int64_t *t, uint64_t *value);
 /* A hint that its last value is asked for soon. */
 void tsm_key_warm_last(const struct tsm_shard *s, size_t key);
+/* Prefetches what tsm_key_warm_last() reads first. */
+void tsm_key_warm_place(const struct tsm_shard *s, size_t key);
 /* Whether some file has a tombstone for the key. */
 bool tsm_key_is_cut(const struct tsm_shard *s, size_t key);
 

@@ -220,7 +220,7 @@ static bool open_cursor(struct tsm_scan *sc, struct cursor *c, struct tsm_place 
     if (c->r->tombstones.n)
         tsm_reader_find_tombstones(c->r, c->key, &c->dead_from, &c->dead_to);
     size_t entry = 0;
-    if (tsm_reader_entry(c->r, c->key, 0).tmax < sc->tmin)
+    if (c->r->tmin < sc->tmin && tsm_reader_entry(c->r, c->key, 0).tmax < sc->tmin)
         entry = tsm_reader_entry_at(c->r, c->key, 1, sc->tmin);
     return go_to(sc, c, entry);
 }

@@ -40,8 +40,9 @@ struct tsm_agg_call {
     size_t formula;     /* computes the values, which then have `type`; SIZE_MAX: none */
 
     /* Times. A transform may need intervals before the first one of the answer. */
-    int64_t from, to;   /* of the call's points */
-    int64_t tmin, tmax; /* of the values that are read for them */
+    int64_t from, to;                  /* of the call's points */
+    int64_t tmin, tmax;                /* of the values that are read for them */
+    int64_t first_window, last_window; /* the starts of the intervals of `from` and `to` */
 
     /* Whether the answer shows more of a point than its value. Then it matters which of several
      * equal points is chosen. */
@@ -198,6 +199,13 @@ struct tsm_agg_group {
 };
 void tsm_agg_group_release(const struct tsm_agg *a, struct tsm_agg_group *g);
 
+/* The results of a group whose calls all have a number in each row. */
+struct tsm_agg_table {
+    size_t n; /* rows */
+    const int64_t *t;
+    const union tsm_num *v; /* n values of the first call, then n of the second, and so on */
+};
+
 /* ---- reducing -------------------------------------------------------------------------------- */
 
 struct tsm_agg_wave; /* shards_fold.h */
@@ -206,6 +214,11 @@ struct tsm_agg_wave; /* shards_fold.h */
  * units. */
 int tsm_agg_reduce(const struct tsm_agg_wave *w, size_t from, size_t to, struct tsm_agg_group *g,
                    struct tsm_err *err);
+
+/* Does the same for TSM_USE_DIRECT_ROWS. The table is empty unless the member's group has one
+ * series, at most `most` rows, and nothing to fill in. It points into the wave and the arena. */
+struct tsm_agg_table tsm_agg_reduce_to_table(const struct tsm_agg_wave *w, size_t member,
+                                             size_t most, struct tsm_arena *a);
 
 /* What is kept of a group's rows that came from one subquery. */
 struct tsm_agg_source {

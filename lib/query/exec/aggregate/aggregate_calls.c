@@ -153,8 +153,11 @@ int tsm_agg_init(struct tsm_agg *a, struct tsm_run *r, struct tsm_err *err)
     a->cursors = tsm_calloc(r->jobs, sizeof *a->cursors);
     a->calculators = tsm_calloc(r->jobs, sizeof *a->calculators);
     int code = TSM_OK;
-    for (size_t i = 0; i < a->ncalls && !code; i++)
+    for (size_t i = 0; i < a->ncalls && !code; i++) {
         code = init_call(a, i, err);
+        a->calls[i].first_window = tsm_window_at(r->c, a->calls[i].from).start;
+        a->calls[i].last_window = tsm_window_at(r->c, a->calls[i].to).start;
+    }
     return code;
 }
 

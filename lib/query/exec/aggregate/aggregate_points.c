@@ -3,6 +3,7 @@
  * to points of a shard, these to points of all shards, and these to points of all sources. influxd
  * joins in the same steps. They matter because each step chooses one of several equal points.
  */
+#include <math.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -206,7 +207,7 @@ static bool joins(const struct tsm_agg_wave *w, size_t call)
 {
     const struct tsm_agg_call *c = &w->a->calls[call];
     bool points = c->method == TSM_AGG_FOLD || c->method == TSM_AGG_ENDS;
-    return points && w->ntasks && !w->tasks[0].dense[call].p;
+    return points && w->ntasks && !(w->tasks[0].dense && w->tasks[0].dense[call].p);
 }
 
 /* Whether the points of a member need no joining, and have no level. */
@@ -597,4 +598,42 @@ void tsm_agg_reduce_points(struct tsm_agg_reducer *k)
         reduce_joined(k);
     else
         reduce_at_once(k);
+}
+
+/* Whether fill() adds no row to these points, of which there is at least one. */
+static bool needs_no_fill(const struct tsm_compiled *q, const struct tsm_agg_call *c,
+                          const struct tsm_agg_part *part)
+{
+    int64_t first = c->from == TSM_TIME_MIN ? part->t[0] : c->first_window;
+    return q->fill == TSM_FILL_NONE ||
+           (part->t[0] == first && part->t[part->n - 1] == c->last_window &&
+            first + (__int128)(part->n - 1) * q->interval == c->last_window);
+}
+
+struct tsm_agg_table tsm_agg_reduce_to_table(const struct tsm_agg_wave *w, size_t member,
+                                             size_t most, struct tsm_arena *a)
+{
+    struct tsm_agg_table none = {0}, table = {0};
+    union tsm_num *v = NULL;
+    for (size_t call = 0; call < w->a->ncalls; call++) {
+        const struct tsm_agg_call *c = &w->a->calls[call];
+        if (!joins(w, call) || !stays(w, member, call))
+            return none;
+        struct tsm_agg_part part = tsm_agg_part(w, &w->members[member], 0, call);
+        if (part.n == 0 || part.n > most || part.t[0] == TSM_TIME_MIN ||
+            !needs_no_fill(w->a->r->c, c, &part))
+            return none;
+        if (call == 0) {
+            v = tsm_arena_alloc(a, part.n * w->a->ncalls * sizeof *v);
+            table = (struct tsm_agg_table){part.n, part.t, v};
+        }
+        if (part.n != table.n)
+            return none;
+        for (size_t i = 0; i < part.n; i++, v++) {
+            *v = tsm_fold_value(c->fn, c->type, &part.p[i]);
+            if (part.t[i] != table.t[i] || (c->call->out == TSM_FLOAT && isnan(v->f)))
+                return none;
+        }
+    }
+    return table;
 }

@@ -370,6 +370,20 @@ static int give_group(struct tsm_agg_rows *k, const struct tsm_plan_group *g,
     return code;
 }
 
+int tsm_agg_rows_give_table(struct tsm_agg_rows *k, const struct tsm_plan_group *g,
+                            const struct tsm_agg_table *table, struct tsm_err *err)
+{
+    k->current = tsm_agg_rows_number(k, g);
+    for (; k->n < table->n; k->n++) {
+        k->t[k->n] = table->t[k->n];
+        k->series[k->n] = k->current;
+        for (size_t i = 0; i < ninputs(k); i++)
+            ((union tsm_num *)k->values[i])[k->n] = table->v[i * table->n + k->n];
+    }
+    int code = flush(k, err);
+    return code ? code : end_series(k, err);
+}
+
 /* ---- a group, piece by piece ----------------------------------------------------------------- */
 
 bool tsm_agg_rows_in_pieces(const struct tsm_agg_rows *k)

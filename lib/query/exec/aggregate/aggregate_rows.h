@@ -56,6 +56,10 @@ void tsm_agg_rows_release(struct tsm_agg_rows *k);
 int tsm_agg_rows_give(struct tsm_agg_rows *k, const struct tsm_plan_group *const *groups,
                       struct tsm_agg_group *results, size_t n, struct tsm_err *err);
 
+/* Gives the rows of one group from a table, which has at most k->most rows. */
+int tsm_agg_rows_give_table(struct tsm_agg_rows *k, const struct tsm_plan_group *g,
+                            const struct tsm_agg_table *table, struct tsm_err *err);
+
 struct tsm_agg_feed { /* the rows of one call; the next row is already known */
     struct tsm_fill_stream stream;
     struct tsm_agg_steps *steps; /* gives the stream's points piece by piece; or NULL */

@@ -187,36 +187,59 @@ static int reduce_group(struct giving *g, size_t group, struct tsm_agg_group *ou
     return code ? code : tsm_control_check(g->k->r->plan->control, 0, err);
 }
 
+struct reduced {             /* the groups of a task */
+    struct tsm_arena values; /* of the tables */
+    struct {
+        const struct tsm_plan_group *group;
+        struct tsm_agg_table table;
+        struct tsm_agg_group results; /* if the table is empty */
+    } groups[];
+};
+
 static int reduce_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
 {
     struct giving *g = ctx;
-    struct tsm_agg_group *out = tsm_calloc(g->per, sizeof *out);
+    struct reduced *out = tsm_calloc(1, sizeof *out + g->per * sizeof *out->groups);
+    bool direct = tsm_strategy_allows(g->k->r, TSM_USE_DIRECT_ROWS);
     (void)thread;
     *slot = out;
     int code = tsm_control_check(g->k->r->plan->control, 0, err);
-    for (size_t i = 0; i < g->per && number * g->per + i < g->ngroups && !code; i++)
-        code = reduce_group(g, number * g->per + i, &out[i], err);
+    for (size_t i = 0, at = number * g->per; i < g->per && at < g->ngroups && !code; i++, at++) {
+        out->groups[i].group = &g->k->r->plan->groups[g->w->members[g->starts[at]].group];
+        if (direct)
+            out->groups[i].table = tsm_agg_reduce_to_table(g->w, g->starts[at], g->k->rows.most,
+                                                           &out->values);
+        if (!tsm_strategy_note(g->k->r, TSM_USE_DIRECT_ROWS, out->groups[i].table.n))
+            code = reduce_group(g, at, &out->groups[i].results, err);
+    }
     return code;
 }
 
 static void drop_groups(void *ctx, void *slot)
 {
     struct giving *g = ctx;
-    struct tsm_agg_group *results = slot;
-    for (size_t i = 0; results && i < g->per; i++)
-        tsm_agg_group_release(&g->k->rows.agg, &results[i]);
-    tsm_free(results);
+    struct reduced *done = slot;
+    for (size_t i = 0; i < g->per; i++)
+        if (done->groups[i].results.results)
+            tsm_agg_group_release(&g->k->rows.agg, &done->groups[i].results);
+    tsm_arena_release(&done->values);
+    tsm_free(done);
 }
 
 static int give_task(void *ctx, size_t number, void *slot, struct tsm_err *err)
 {
     struct giving *g = ctx;
-    struct tsm_agg_group *results = slot;
+    struct waves *k = g->k;
+    struct reduced *done = slot;
     int code = TSM_OK;
-    for (size_t i = 0, at = number * g->per;
-         i < g->per && at < g->ngroups && !code && !g->k->rows.ended; i++, at++) {
-        uint32_t group = g->w->members[g->starts[at]].group;
-        code = give_or_wait(g->k, g->k->given++, &g->k->r->plan->groups[group], &results[i], err);
+    size_t left = g->ngroups - number * g->per, n = left < g->per ? left : g->per;
+    for (size_t i = 0; i < n && k->r->plan->ndimensions; i++) /* the tags are scattered */
+        __builtin_prefetch(done->groups[i].group->tags[0].value.p);
+    for (size_t i = 0; i < n && !code && !k->rows.ended; i++, k->given++) {
+        const struct tsm_plan_group *group = done->groups[i].group;
+        code = done->groups[i].table.n
+                   ? tsm_agg_rows_give_table(&k->rows, group, &done->groups[i].table, err)
+                   : give_or_wait(k, k->given, group, &done->groups[i].results, err);
     }
     drop_groups(ctx, slot);
     return code;

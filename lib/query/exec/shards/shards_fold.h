@@ -33,7 +33,7 @@ struct tsm_agg_task {
     size_t *ends;
     size_t *times; /* likewise: where its times begin, if the state omits some; or NULL */
     size_t first_member, nmembers; /* the members that have series in the task */
-    struct tsm_agg_dense *dense;   /* per member of the task and call */
+    struct tsm_agg_dense *dense;   /* per member of the task and call; or NULL */
     struct tsm_arena text;
 };
 
@@ -119,6 +119,8 @@ static inline struct tsm_agg_span tsm_agg_span_of(const struct tsm_agg *a,
 /* Adds a group of the plan. */
 void tsm_agg_add_group(struct tsm_agg_wave *w, uint32_t group, uint32_t answer);
 void tsm_agg_add_member(struct tsm_agg_wave *w, struct tsm_agg_member m); /* sets its base */
+/* Finds the member that series `number` of the wave belongs to. */
+size_t tsm_agg_member_of(const struct tsm_agg_wave *w, size_t number);
 /* memory in bytes that the group needs at least */
 size_t tsm_agg_estimate(const struct tsm_agg *a, uint32_t group);
 /* Whether the member is the only series of its group, so that its points are those of the group. */

@@ -47,6 +47,7 @@ struct worker {
     unsigned thread;
     size_t contests, outdone; /* keys of the task: see is_outdone() */
     size_t uncounted;         /* values: see count_skimmed() */
+    struct tsm_window recent; /* of the last summary, if all intervals have one length */
     struct tsm_err *err;
 };
 
@@ -105,12 +106,13 @@ static inline struct piece piece_in_table(const struct worker *k, size_t number)
     return (struct piece){{b->times[p.slot], p.end}, p.slot, number, k->by_table && !p.passes};
 }
 
-static struct piece piece_at(const struct worker *k, int64_t t)
+static inline struct piece piece_at(const struct worker *k, int64_t t)
 {
     const struct tsm_compiled *c = k->w->a->r->c;
     if (k->w->borders.pieces)
         return piece_in_table(k, tsm_interval_bounds_find(&k->w->borders, t));
-    struct piece p = {.window = tsm_window_at(c, t)};
+    bool known = t >= k->recent.start && t < k->recent.end;
+    struct piece p = {.window = known ? k->recent : tsm_window_at(c, t)};
     if (c->interval && k->w->nwindows != SIZE_MAX) /* the difference may not fit int64_t */
         p.slot = ((uint64_t)t - (uint64_t)k->w->base) / (uint64_t)c->interval;
     return p;
@@ -344,6 +346,8 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
     if (best || k->w->rank)
         return code;
     struct piece piece = piece_at(k, tmin);
+    if (!tsm_windows_vary(a->r->c))
+        k->recent = piece.window;
     for (uint32_t c = k->first; c != UINT32_MAX && !piece.left_out && !code; c = k->w->next[c]) {
         struct tsm_partial *p = NULL;
         bool fresh = false;
@@ -611,7 +615,7 @@ static bool is_outdone(struct worker *k, const struct tsm_agg_member *m, uint32_
 {
     enum { MANY = 32 };
     const struct tsm_agg *a = k->w->a;
-    if (!a->r->c->interval || m->n < MANY || k->w->per < MANY ||
+    if (!a->r->c->interval || !k->dense || m->n < MANY || k->w->per < MANY ||
         k->contests > 2 * k->outdone + MANY * a->ncalls ||
         !tsm_strategy_allows(a->r, TSM_USE_SERIES_PRUNING))
         return false;
@@ -670,6 +674,8 @@ static int make_dense(struct worker *k, size_t member)
     struct tsm_agg_wave *w = k->w;
     const struct tsm_agg_member *m = &w->members[k->task->first_member + member];
     int code = TSM_OK;
+    if (!k->task->dense)
+        return TSM_OK;
     k->dense = k->task->dense + member * w->a->ncalls;
     for (size_t c = 0; c < w->a->ncalls && !code; c++) {
         struct tsm_agg_dense *d = &k->dense[c];
@@ -682,20 +688,6 @@ static int make_dense(struct worker *k, size_t member)
         code = account(k, d->n * (sizeof *d->p + 1 + tsm_agg_reduction_bytes(&w->a->calls[c])));
     }
     return code;
-}
-
-/* Finds the member that series `number` of the wave belongs to. */
-static size_t member_of(const struct tsm_agg_wave *w, size_t number)
-{
-    size_t lo = 0, hi = w->nmembers;
-    while (hi - lo > 1) {
-        size_t mid = (lo + hi) / 2;
-        if (w->members[mid].base <= number)
-            lo = mid;
-        else
-            hi = mid;
-    }
-    return lo;
 }
 
 /* Gives back memory that a state did not need. */
@@ -728,12 +720,13 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
     (void)slot;
     tsm_agg_begin_thread(a, thread);
     size_t from = number * w->per, to = from + w->per < w->nseries ? from + w->per : w->nseries;
-    size_t m = member_of(w, from);
+    size_t m = tsm_agg_member_of(w, from);
     task->first_member = m;
-    task->nmembers = member_of(w, to - 1) - m + 1;
+    task->nmembers = tsm_agg_member_of(w, to - 1) - m + 1;
     task->states = tsm_agg_states_new(a);
     task->ends = tsm_realloc_array(NULL, (to - from) * a->ncalls, sizeof *task->ends);
-    task->dense = tsm_calloc(task->nmembers * a->ncalls, sizeof *task->dense);
+    if (w->nwindows != SIZE_MAX)
+        task->dense = tsm_calloc(task->nmembers * a->ncalls, sizeof *task->dense);
     struct worker k = {.w = w,
                        .task = task,
                        .thread = thread,

@@ -36,6 +36,19 @@ void tsm_agg_add_group(struct tsm_agg_wave *w, uint32_t group, uint32_t answer)
     }
 }
 
+size_t tsm_agg_member_of(const struct tsm_agg_wave *w, size_t number)
+{
+    size_t lo = 0, hi = w->nmembers;
+    while (hi - lo > 1) {
+        size_t mid = (lo + hi) / 2;
+        if (w->members[mid].base <= number)
+            lo = mid;
+        else
+            hi = mid;
+    }
+    return lo;
+}
+
 /* A lower bound. It only has what does not depend on the number of values. For the rest, we try,
  * and use smaller waves if it does not fit. */
 size_t tsm_agg_estimate(const struct tsm_agg *a, uint32_t group)
@@ -62,6 +75,10 @@ void tsm_agg_warm(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, 
     uint32_t key = u->keys[s * w->a->r->plan->nfields + field];
     if (key != TSM_NO_KEY)
         tsm_key_warm_last(u->shard, key);
+    s += s - series; /* twice as far ahead */
+    key = s < u->nseries ? u->keys[s * w->a->r->plan->nfields + field] : TSM_NO_KEY;
+    if (key != TSM_NO_KEY)
+        tsm_key_warm_place(u->shard, key);
 }
 
 bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int64_t *tmax)
