@@ -147,6 +147,29 @@ static inline size_t get_change(struct gorilla_reader *r, const uint8_t *p, size
     return pos + r->meaningful;
 }
 
+/* A faster loop for a run of changes that keep the stated width, as most do in noisy values. It
+ * leaves all other codes and the end of the stream to get_values(), whose arguments it has. */
+static inline size_t get_run(struct gorilla_reader *r, const uint8_t *p, size_t *pos, size_t safe,
+                             double *v, size_t i, size_t n)
+{
+    unsigned width = 2 + r->meaningful, leading = 64 - r->meaningful - r->trailing;
+    if (r->bad || width > 57) /* eight bytes hold 57 bits at any position */
+        return i;
+    uint64_t last = r->last, mask = UINT64_MAX >> (64 - r->meaningful) << r->trailing;
+    size_t at = *pos;
+    for (; i < n && at >> 3 < safe; i++, at += width) {
+        uint64_t w = tsm_get_be64(p + (at >> 3)) << (at & 7);
+        uint64_t value = last ^ (w << 2 >> leading & mask);
+        if (w >> 62 != 2 || value == END_OF_STREAM)
+            break;
+        last = value;
+        memcpy(&v[i], &last, sizeof *v);
+    }
+    r->last = last;
+    *pos = at;
+    return i;
+}
+
 /* Decodes values [i, n) as long as the code at *pos begins before byte `safe`. Stops early at the
  * end-of-stream value. Returns the number of values there are now. */
 static inline size_t get_values(struct gorilla_reader *r, const uint8_t *p, size_t *pos,
@@ -160,6 +183,7 @@ static inline size_t get_values(struct gorilla_reader *r, const uint8_t *p, size
             if (r->last == END_OF_STREAM)
                 break;
             memcpy(&v[i++], &r->last, sizeof *v);
+            i = get_run(r, p, &at, safe, v, i, n);
             continue;
         }
         size_t same = w ? (size_t)__builtin_clzll(w) : 64;
