@@ -216,6 +216,10 @@ static int posix_mmap(void *ctx, int fd, size_t size, const uint8_t **p)
         m = mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
     if (m == MAP_FAILED)
         return -errno;
+    /* Of a large data file, a query may need only the header and the end. A page fault on the
+     * header would read a whole read-ahead window, so its page is requested alone. */
+    if (size >= 1 << 20)
+        (void)madvise(m, 1, MADV_WILLNEED);
     *p = m;
     return 0;
 }
