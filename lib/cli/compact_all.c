@@ -20,6 +20,7 @@ static struct tsm_plan_options plan_options(const struct tsm_compact *c)
                                      .max_level = (uint32_t)c->level,
                                      .max_size = c->max_file,
                                      .sections = c->sections,
+                                     .align = c->cold == 0,
                                      .dense = c->dense,
                                      .keep_format = c->keep_format,
                                      .estimate = c->dry_run && !c->plan};

@@ -2,11 +2,15 @@
 request by 40 ms. The cache is empty before each query.
 
 BESIDE: a second folder of programs to measure in the same run. RUNS: times are the median of so
-many, 5 unless given."""
+many, 5 unless given.
+
+WEEKS: measure instead so many weeks of 10 sensors at 10 s, in both file formats. Each folder of
+programs loads and compacts its own files, whose pages are dropped before each cold query."""
 
 import contextlib
 import json
 import os
+import resource
 import shutil
 import statistics
 import subprocess
@@ -26,6 +30,9 @@ RUNS = int(os.environ.get("RUNS", "5"))
 STORE, RELAY, HTTP = map(str, free_ports(3))
 POINTS = r"""awk 'BEGIN {srand(1); for (i = 0; i < 50 * 2016; i++) for (h = 0; h < 20; h++)
     printf "m,host=h%d v=%.4f %d000000000\n", h, rand(), 1578268800 + i * 300}'"""
+SENSORS = r"""BEGIN {srand(1); for (i = 0; i < rows; i++) for (s = 0; s < 10; s++) {
+    v[s] += (rand() - 0.5) / 10
+    printf "m,s=s%d v=%.2f %d000000000\n", s, 50 + v[s], 1578268800 + i * 10}}"""
 MEAN = "SELECT mean(v) FROM m WHERE time >= '2020-01-06' AND time < '2020-12-21'"
 ONE_HOST = f"{MEAN} AND host = 'h7' GROUP BY time(1d)"
 BY_HOST = f"{MEAN} GROUP BY time(1d), host"
@@ -107,6 +114,52 @@ def measure():
     compare(by_daemon, "daily mean of one host, daemon", ONE_HOST, [])
 
 
+def from_disk(folder, text):
+    """Seconds and bytes of a query on local files that are not in the page cache."""
+    for path in Path("local").rglob("*.tsm"):
+        with path.open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    before = resource.getrusage(resource.RUSAGE_CHILDREN).ru_inblock
+    seconds, _ = by_program(folder, "local", text, [])
+    return seconds, 512 * (resource.getrusage(resource.RUSAGE_CHILDREN).ru_inblock - before)
+
+
+def sensor_row(folder, text):
+    """The cells of one query, and its answers."""
+    cold, read = statistics.median_low(from_disk(folder, text) for _ in range(RUNS))
+    warm, here = statistics.median_low(by_program(folder, "local", text, []) for _ in range(RUNS))
+    get(RELAY, "/~counts")
+    _, there = by_program(folder, "far", text, ["--pool-cache", "0"])
+    counts = json.loads(get(RELAY, "/~counts"))
+    return (f"{read / 1e6:.1f} | {cold * 1e3:.0f} | {warm * 1e3:.0f} | "
+            f"{counts['bytes'] / 1e6:.1f} | {counts['requests']}"), {here, there}
+
+
+def measure_sensors(weeks):
+    daily = (f"SELECT mean(v) FROM m WHERE time >= '2020-01-06' AND time < '2020-01-06' + {weeks}w "
+             "GROUP BY time(1d), s")
+    queries = {"daily means": daily, "in Berlin": f"{daily} tz('Europe/Berlin')",
+               "in Kolkata": f"{daily} tz('Asia/Kolkata')", "full scan": "SELECT stddev(v) FROM m"}
+    answers = {}
+    subprocess.run(f"awk -v rows={weeks * 60480} '{SENSORS}' >points", shell=True, check=True)
+    print("\n| query | programs | dense | files, MB | from disk, MB | cold, ms | warm, ms "
+          "| from bucket, MB | requests |\n|---|---|---|" + "---:|" * 6)
+    for number, folder in enumerate(FOLDERS):
+        for dense in ("none", "cold"):
+            subprocess.run(
+                f"rm -rf local far && {folder}/tsm-ingest -q -d local -b db points && "
+                f"{folder}/tsm-compact -q -d local --cold 0 --dense {dense} && cp -a local far && "
+                f"{folder}/tsm-ship -q -d far --path-style --to s3://pool/{dense}{number} --evict",
+                shell=True, check=True)
+            size = sum(file.stat().st_size for file in Path("local").rglob("*.tsm"))
+            for name, text in queries.items():
+                cells, got = sensor_row(folder, text)
+                if len(answers.setdefault(name, got) | got) != 1:
+                    sys.exit(f"far: {name}: the answers of {folder} differ")
+                print(f"| {name} | {'beside' if number else 'these'} | {dense} | {size / 1e6:.2f} "
+                      f"| {cells} |", flush=True)
+
+
 def main():
     minio = shutil.which("minio", path=f"{os.environ['PATH']}:{BUILD}/minio/bin")
     if not minio:
@@ -124,7 +177,10 @@ def main():
         server([sys.executable, TESTS / "tools/s3/distance.py", RELAY, STORE, "40"],
                f"http://127.0.0.1:{RELAY}/~counts"),
     ):
-        measure()
+        if "WEEKS" in os.environ:
+            measure_sensors(int(os.environ["WEEKS"]))
+        else:
+            measure()
 
 
 if __name__ == "__main__":

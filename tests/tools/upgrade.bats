@@ -132,3 +132,25 @@ write_on() {
     is_whole
     for n in 0 1 2; do only_dense "node$n"; done
 }
+
+@test "members of two releases end with the same files after a merge that aligns blocks" {
+    agree() {
+        all_have '*-000000003.tsm' &&
+            [ "$(cksum node?/data/x/*/*/*.tsm | cut -d ' ' -f 1 | uniq | wc -l)" -eq 1 ]
+    }
+    need_release last
+    member 0
+    PATH=$old:$PATH member 1 --join "$(raft 0)"
+    member 2 --join "$(raft 0)"
+    formed
+    awk 'BEGIN {for (t = 0; t < 604800; t += 10)
+        printf "m v=%.4f %d000000000\n", rand(), 1609718400 + t}' >written
+    curl -sSf "$(url 0)/query" --data-urlencode 'q=CREATE DATABASE x'
+    curl -sSf --data-binary @written "$(url 0)/write?db=x"
+    wait_until all_have '*.tsm'
+    tsm-compact -q -d node0 --cold 0
+    wait_until agree
+    wait_until status_is 0 0
+    [ ! -e node1/raft/found ]
+    tsm-query -H "$(url 1)" -b x -f line 'SELECT count(v) FROM m' | grep count=60480i
+}

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "codec/block.h"
+#include "store/compact/alignment.h"
 #include "store/memory/column.h"
 #include "base/banned.h"
 
@@ -23,7 +24,10 @@ struct tsm_key_merger {
     bool inside;           /* the scan of key has begun */
     struct tsm_piece held; /* file NULL: none */
     size_t held_points;
-    bool dense;
+    bool dense, aligned;
+    bool aligns_key; /* the output is aligned, and the key is not sparse */
+    int64_t period;  /* of the key (store/compact/alignment.h); 0: it has none */
+    bool converts;   /* an input has the key in the other format */
     struct tsm_key_room room;
     struct tsm_buf loaded;
     struct tsm_values pending, spare, decoded, again;
@@ -124,15 +128,21 @@ static int encode(struct tsm_key_merger *m, const struct tsm_values *v, size_t f
 static int put_block(struct tsm_key_merger *m, size_t from, size_t to, struct tsm_err *err)
 {
     TSM_ASSERT(from < to && to - from <= TSM_BLOCK_POINTS);
-    return encode(m, &m->pending, from, to, m->dense, err);
+    return encode(m, &m->pending, from, to, m->dense || m->converts, err);
+}
+
+static int decode_block(struct tsm_key_merger *m, const struct tsm_piece *piece,
+                        struct tsm_err *err)
+{
+    m->out->figures.joined++;
+    m->out->figures.joined_bytes += piece->entry.size;
+    return tsm_reader_decode(piece->file, piece->key, &piece->entry, &m->decoded, err);
 }
 
 static int convert_block(struct tsm_key_merger *m, const struct tsm_piece *piece,
                          struct tsm_err *err)
 {
-    int rc = tsm_reader_decode(piece->file, piece->key, &piece->entry, &m->decoded, err);
-    m->out->figures.joined++;
-    m->out->figures.joined_bytes += piece->entry.size;
+    int rc = decode_block(m, piece, err);
     return rc == TSM_OK ? encode(m, &m->decoded, 0, m->decoded.n, true, err) : rc;
 }
 
@@ -227,12 +237,8 @@ static int add_values(struct tsm_key_merger *m, const struct tsm_values *v, size
 /* Decodes a block that is joined with others. */
 static int join_block(struct tsm_key_merger *m, const struct tsm_piece *piece, struct tsm_err *err)
 {
-    int rc = tsm_reader_decode(piece->file, piece->key, &piece->entry, &m->decoded, err);
-    if (rc != TSM_OK)
-        return rc;
-    m->out->figures.joined++;
-    m->out->figures.joined_bytes += piece->entry.size;
-    return add_values(m, &m->decoded, 0, m->decoded.n, err);
+    int rc = decode_block(m, piece, err);
+    return rc == TSM_OK ? add_values(m, &m->decoded, 0, m->decoded.n, err) : rc;
 }
 
 /* Ends what is open: nothing more can be joined to it. */
@@ -243,7 +249,18 @@ static int flush(struct tsm_key_merger *m, struct tsm_err *err)
     return rc == TSM_OK && m->pending.n ? cut(m, true, err) : rc;
 }
 
-/* Whether something is open to which what starts at tmin may be joined: there is no fence in
+/* Finds the first time after t that must begin a new block: that of a fence or of a period. */
+static bool next_border(struct tsm_key_merger *m, int64_t t, int64_t *border)
+{
+    int64_t next;
+    bool fenced = tsm_fence_next(&m->walk, key_of(m), t, border);
+    if (!tsm_alignment_next(m->period, t, &next))
+        return fenced;
+    *border = fenced && *border < next ? *border : next;
+    return true;
+}
+
+/* Whether something is open to which what starts at tmin may be joined: there is no border in
  * between. */
 static bool can_join(struct tsm_key_merger *m, int64_t tmin)
 {
@@ -251,7 +268,7 @@ static bool can_join(struct tsm_key_merger *m, int64_t tmin)
     if (!m->held.file && m->pending.n == 0)
         return false;
     int64_t tmax = m->held.file ? m->held.entry.tmax : m->pending.t[m->pending.n - 1];
-    return !tsm_fence_next(&m->walk, key_of(m), tmax, &fence) || fence > tmin;
+    return !next_border(m, tmax, &fence) || fence > tmin;
 }
 
 /* Makes room for something decoded: joins the held block to it, or ends what is open. */
@@ -300,7 +317,7 @@ static int take_block(struct tsm_key_merger *m, const struct tsm_piece *piece, s
 static size_t reach(struct tsm_key_merger *m, const struct tsm_values *v, size_t from)
 {
     int64_t fence;
-    if (!tsm_fence_next(&m->walk, key_of(m), v->t[from], &fence) || fence > v->t[v->n - 1])
+    if (!next_border(m, v->t[from], &fence) || fence > v->t[v->n - 1])
         return v->n;
     return tsm_values_lower_bound(v, fence);
 }
@@ -317,13 +334,35 @@ static int take_values(struct tsm_key_merger *m, const struct tsm_values *v, str
     return rc;
 }
 
-/* Counts what the inputs have of the key: independently of what the scan makes of it. */
+/* Whether alignment needs the values of a block. Dense blocks are also filled up again, so that
+ * their number hardly grows, and fields that had different periods in a TSM file share times. */
+static bool needs_recut(struct tsm_key_merger *m, const struct tsm_entry *e)
+{
+    int64_t next;
+    if (tsm_alignment_next(m->period, e->tmin, &next) && next <= e->tmax)
+        return true;
+    return m->aligns_key && m->dense && (m->converts || (m->period && can_join(m, e->tmin)));
+}
+
+static int recut_block(struct tsm_key_merger *m, const struct tsm_piece *piece, struct tsm_err *err)
+{
+    /* The held block goes first, as it may need m->decoded. */
+    int rc = open_up(m, can_join(m, piece->entry.tmin), err);
+    if (rc == TSM_OK)
+        rc = decode_block(m, piece, err);
+    return rc == TSM_OK ? take_values(m, &m->decoded, err) : rc;
+}
+
+/* Counts what the inputs have of the key: independently of what the scan makes of it. Chooses the
+ * key's period from that. */
 static int count_inputs(struct tsm_key_merger *m, struct tsm_err *err)
 {
     const struct tsm_shard *s = m->inputs;
     struct tsm_place single;
     size_t nplaces;
     const struct tsm_place *places = tsm_shard_places(s, m->key, &single, &nplaces);
+    struct tsm_key_extent extent = {0};
+    m->converts = false;
     for (size_t i = 0; i < nplaces; i++) {
         const struct tsm_reader *r = s->files[places[i].file];
         size_t key = places[i].position, entries = tsm_reader_entries(r, key);
@@ -334,9 +373,15 @@ static int count_inputs(struct tsm_key_merger *m, struct tsm_err *err)
             if (rc != TSM_OK)
                 return rc;
             m->out->in_points += points;
+            tsm_key_extent_add(&extent, &e, points);
         }
         m->out->in_blocks += entries;
+        m->converts |= (r->dense != NULL) != m->dense;
     }
+    m->aligns_key = m->aligned && !tsm_key_extent_is_sparse(&extent);
+    m->period = m->aligns_key
+                    ? tsm_alignment_period(&extent, tsm_shard_key_type(s, m->key), m->dense)
+                    : 0;
     return TSM_OK;
 }
 
@@ -352,8 +397,9 @@ struct tsm_key_merger *tsm_key_merger_new(const struct tsm_shard *inputs,
     return m;
 }
 
-void tsm_key_merger_format(struct tsm_key_merger *m, bool dense)
+void tsm_key_merger_format(struct tsm_key_merger *m, bool dense, bool aligned)
 {
+    m->aligned = aligned;
     m->dense = dense;
 }
 
@@ -411,7 +457,8 @@ static int step(struct tsm_key_merger *m, struct tsm_err *err)
     if (rc != TSM_OK)
         return rc;
     if (piece.file)
-        return take_block(m, &piece, err);
+        return needs_recut(m, &piece.entry) ? recut_block(m, &piece, err)
+                                            : take_block(m, &piece, err);
     if (piece.values)
         return take_values(m, piece.values, err);
     rc = flush(m, err);

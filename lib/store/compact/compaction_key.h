@@ -11,6 +11,9 @@
  * - Blocks that overlap or are cut are decoded. Decoded values are encoded in blocks of
  *   TSM_BLOCK_POINTS. If the last block would be small, the last two get the same size.
  * - Nothing is joined across a fence.
+ * - In an aligned output (store/compact/alignment.h), a block that spans two periods is decoded and
+ *   cut, and nothing is joined across periods. If that output is dense, the rest of the period is
+ *   decoded, too, and so is all of a key that is converted, unless it is sparse.
  * - All blocks get a summary. That of a copied block is copied, too; where an input has none, it is
  *   made from the block.
  *
@@ -57,7 +60,7 @@ struct tsm_key_merger;
 struct tsm_key_merger *tsm_key_merger_new(const struct tsm_shard *inputs,
                                           const struct tsm_fences *fences);
 /* The blocks that come out are dense, or those of TSM, which is the default. */
-void tsm_key_merger_format(struct tsm_key_merger *m, bool dense);
+void tsm_key_merger_format(struct tsm_key_merger *m, bool dense, bool aligned);
 void tsm_key_merger_free(struct tsm_key_merger *m); /* NULL is allowed */
 /* Starts on the keys [from, to). */
 void tsm_key_merger_begin(struct tsm_key_merger *m, size_t from, size_t to);

@@ -16,6 +16,7 @@
 #include "base/parallel.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "store/compact/alignment.h"
 #include "store/compact/compaction_key.h"
 #include "store/compact/compaction_report.h"
 #include "base/banned.h"
@@ -125,7 +126,8 @@ static int work(void *ctx, size_t task, unsigned thread, void **slot, struct tsm
     *slot = r;
     if (!w->mergers[thread]) {
         w->mergers[thread] = tsm_key_merger_new(w->m->inputs, w->m->fences);
-        tsm_key_merger_format(w->mergers[thread], w->m->outputs.dense);
+        tsm_key_merger_format(w->mergers[thread], w->m->outputs.dense,
+                              w->m->ordered && w->m->outputs.first.level >= TSM_ALIGNED_LEVEL);
     }
     struct tsm_key_merger *merger = w->mergers[thread];
     bool done;

@@ -9,6 +9,7 @@
 #include "store/compact/compaction_plan.h"
 
 #include "base/alloc.h"
+#include "store/compact/alignment.h"
 #include "store/compact/compaction_check.h"
 #include "store/compact/merge_gain.h"
 #include "store/compact/size_as.h"
@@ -608,7 +609,7 @@ static void plan_tombstones(struct planning *p)
     }
 }
 
-/* ---- 8 and 9: formats, and sections ---------------------------------------------------------- */
+/* ---- 8 to 10: formats, sections, alignment --------------------------------------------------- */
 
 static bool has_wrong_format(const struct planning *p, const struct tsm_reader *r)
 {
@@ -629,6 +630,16 @@ static bool is_inherited(const struct planning *p, const struct tsm_reader *r)
 {
     (void)p;
     return !r->summaries && !r->away;
+}
+
+/* The level decides, not the blocks. So no file is rewritten twice, even by an older daemon that
+ * does not align. */
+static bool is_unaligned(const struct planning *p, const struct tsm_reader *r)
+{
+    for (size_t i = 0; i < p->v.set.nordered; i++)
+        if (p->v.readers[i] == r)
+            return file_at(p, i)->name.level < TSM_ALIGNED_LEVEL && tsm_alignment_pays(r);
+    return false;
 }
 
 bool tsm_compaction_finds_inherited(const struct tsm_fs *fs, const char *dir)
@@ -739,6 +750,8 @@ static void plan(struct planning *p)
     plan_rewrites(p, has_wrong_format);
     if (p->opt->inherited)
         plan_rewrites(p, is_inherited);
+    if (p->opt->align && p->out->n == 0 && least_level(p) >= TSM_ALIGNED_LEVEL)
+        plan_rewrites(p, is_unaligned);
 out:
     tsm_free(p->used);
     tsm_free(p->gone);

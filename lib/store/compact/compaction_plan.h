@@ -28,6 +28,8 @@
  * 8. A file in the wrong format is rewritten: a TSM file of a cold shard, when those are to be
  *    dense; a dense file, when none are.
  * 9. With tsm_plan_options.inherited, a file without summaries is rewritten. Every output has them.
+ * 10. With tsm_plan_options.align, when nothing else is left to do in a cold shard, a file below
+ *    level 3 is rewritten if aligning its blocks pays (store/compact/alignment.h).
  *
  * Neighbouring generations of any size are also merged for their gain (store/compact/merge_gain.h):
  * 4 or more if it is half of the output's weight; in a cold shard 2 or more if it is a sixteenth.
@@ -80,6 +82,7 @@ struct tsm_plan_options {
     enum tsm_dense dense;
     bool keep_format; /* instead: the choice is not known. Outputs are dense if an input is */
     bool inherited;   /* apply rule 9 */
+    bool align;       /* apply rule 10 */
     bool estimate;    /* fill tsm_compaction.converted, which reads some blocks */
 };
 
