@@ -466,6 +466,11 @@ static int backend_meta(void *node, const struct tsm_meta **m, struct tsm_err *e
     return tsm_engine_meta(((struct tsm_data_node *)node)->engine, m, err);
 }
 
+static bool service_leads(void *node)
+{
+    return tsm_node_leads(node);
+}
+
 static bool service_has_peers(void *node)
 {
     const struct tsm_data_node *n = node;
@@ -523,6 +528,7 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .accept = tsm_node_accept,
         .enter = opt->identity ? tsm_node_enter : NULL,
         .index = opt->identity ? tsm_node_index : NULL,
+        .leads = opt->identity ? service_leads : NULL,
         .in_cluster = opt->map,
         .wait_for_all = opt->identity ? tsm_node_wait_for_all : NULL,
         .flush = service_flush,

@@ -140,6 +140,7 @@ static enum tsm_delivery_end send_whole(struct tsm_target *t, enum tsm_parcel_ki
         .refusal = id->sender ? &refusal : NULL,
         .accept = form.accept,
         .authorization = form.authorization,
+        .to_leader = points,
         .repeatable = !points,
         .once = !points && !id->sender,
         .timeout = points ? 0 : TSM_HOUR * 24 * 7, /* a delete takes as long as it takes */

@@ -10,6 +10,7 @@
 #include "base/wait.h"
 #include "format/reason.h"
 #include "influxql/parser.h"
+#include "net/api/spares.h"
 #include "proxy/edits.h"
 #include "proxy/placer.h"
 #include "proxy/router.h"
@@ -68,7 +69,8 @@ struct waiting {
     struct tsm_proxy_groups *g;
     struct tsm_points points;
     struct tsm_buf text;
-    struct tsm_buf names; /* database and policy */
+    struct tsm_spares *spares; /* for those two; or NULL */
+    struct tsm_buf names;      /* database and policy */
     struct tsm_str db, rp;
     bool any, waited;
     int64_t accepted; /* proxy/parcel.h */
@@ -83,6 +85,10 @@ struct waiting {
 
 static void free_waiting(struct waiting *w)
 {
+    if (w->spares) {
+        tsm_spares_keep_points(w->spares, &w->points);
+        tsm_spares_keep_body(w->spares, &w->text);
+    }
     tsm_points_release(&w->points);
     tsm_buf_release(&w->text);
     tsm_buf_release(&w->names);
@@ -315,6 +321,7 @@ void tsm_proxy_groups_write(struct tsm_proxy_groups *g, const struct tsm_write_t
     struct waiting *w = new_waiting(g, to, any, done, ctx);
     w->points = *points;
     w->text = *text;
+    w->spares = to->spares;
     *points = (struct tsm_points){0};
     *text = (struct tsm_buf){0};
     try(&w->placing, TSM_OK, NULL);

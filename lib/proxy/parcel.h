@@ -49,7 +49,8 @@ struct tsm_parcel {
     char *names; /* holds both */
     struct tsm_buf content;
     uint64_t points;
-    uint16_t *series; /* a part of the hash of each point's series; NULL: not known */
+    uint64_t *series; /* hashes (write_order.h); parcels that share one keep their order */
+    size_t nseries;
     struct tsm_parcel_terms terms;
     const struct tsm_answer_form *form; /* of a statement, while its client waits; or NULL */
     uint32_t *places; /* with an id: of each point in the client's write, from 1 */

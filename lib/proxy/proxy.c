@@ -205,6 +205,7 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
         .change = backend_change, .catch_up = backend_catch_up, .write = backend_write};
     p->service = (struct tsm_service){.write = service_write,
                                       .await_room = service_await_room,
+                                      .pending = opt->pending,
                                       .write_any = service_write_any,
                                       .edit = service_edit,
                                       .relay = service_relay,

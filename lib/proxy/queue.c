@@ -23,7 +23,6 @@ enum {
     RETRY_MS = 100,
     MISSING_MOST = 3, /* times that a database is made for one request */
     MOVED_MOST = 10,  /* times that a request is divided anew */
-    SERIES = 1 << 16, /* as many as the parts of hashes in parcels */
 };
 
 static void say(struct tsm_queue *q, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -71,8 +70,8 @@ static struct item *pop(struct list *l)
 /* The caller holds the mutex for these three. */
 static bool is_flying(const struct tsm_queue *q, const struct tsm_parcel *p)
 {
-    for (uint64_t i = 0; p->series && i < p->points; i++)
-        if (q->flying[p->series[i]])
+    for (size_t i = 0; i < p->nseries; i++)
+        if (tsm_in_flight_has(&q->flying, p->series[i]))
             return true;
     return false;
 }
@@ -82,8 +81,8 @@ static void fly(struct tsm_queue *q, const struct list *l)
     for (struct item *i = l->first; i; i = i->next) {
         TSM_ASSERT(!i->flies && i->way != TSM_WAY_SPOOL);
         i->flies = true;
-        for (uint64_t k = 0; i->parcel->series && k < i->parcel->points; k++)
-            q->flying[i->parcel->series[k]]++;
+        for (size_t k = 0; k < i->parcel->nseries; k++)
+            tsm_in_flight_add(&q->flying, i->parcel->series[k]);
     }
 }
 
@@ -91,8 +90,8 @@ static void land(struct tsm_queue *q, const struct list *l)
 {
     bool landed = false;
     for (struct item *i = l->first; i; i = i->next) {
-        for (uint64_t k = 0; i->flies && i->parcel->series && k < i->parcel->points; k++)
-            q->flying[i->parcel->series[k]]--;
+        for (size_t k = 0; i->flies && k < i->parcel->nseries; k++)
+            tsm_in_flight_remove(&q->flying, i->parcel->series[k]);
         landed |= i->flies;
         i->flies = false;
     }
@@ -318,7 +317,8 @@ static bool may_send(struct tsm_queue *q)
     return s.done >= q->direct.first->after && !is_flying(q, q->direct.first->parcel);
 }
 
-/* Takes the parcels of the next request, which may leave. The caller holds the mutex. */
+/* Takes the parcels of the next request, which may leave. A retry takes all parcels with its id.
+ * The caller holds the mutex. */
 static struct list take_batch(struct tsm_queue *q)
 {
     struct list batch = {0};
@@ -328,7 +328,8 @@ static struct list take_batch(struct tsm_queue *q)
         bytes += q->direct.first->parcel->content.len;
         until = q->direct.first->until;
         append(&batch, pop(&q->direct));
-    } while (may_send(q) && belongs(batch.first, q->direct.first, bytes));
+    } while (q->direct.first && belongs(batch.first, q->direct.first, bytes) &&
+             (batch.first->id.sender || may_send(q)));
     if (!batch.first->id.sender && !is_for_mirror(q, batch.first->parcel->kind)) {
         struct tsm_write_id id = tsm_target_take_id(q->opt.target);
         for (struct item *i = batch.first; i; i = i->next) {
@@ -381,13 +382,16 @@ static void tell_each(struct tsm_queue *q, struct list *batch, const struct tsm_
 
 /* The target does not answer. What is safe goes to the backlog, with all that came after it; the
  * rest stays in front. */
-static void keep_for_later(struct tsm_queue *q, struct list *batch, const struct tsm_delivery *d)
+static void keep_for_later(struct tsm_queue *q, struct list *batch, struct list *behind,
+                           const struct tsm_delivery *d)
 {
     struct list late = {0};
     for (struct item *i = batch->first; i && d->code == TSM_EUNKNOWN; i = i->next)
         i->unsure = true;
     pthread_mutex_lock(&q->mutex);
     land(q, batch);
+    land(q, behind);
+    put_back(&q->direct, behind);
     put_back(&q->direct, batch);
     while (q->direct.first && q->direct.first->way == TSM_WAY_SAFE)
         append(&q->keep, pop(&q->direct));
@@ -398,9 +402,10 @@ static void keep_for_later(struct tsm_queue *q, struct list *batch, const struct
     fail(q, &late, d->code, tsm_buf_cstr((struct tsm_buf *)&d->answer.text));
 }
 
-/* Returns whether the target has answered. */
-static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *joined,
-                       struct tsm_delivery *d)
+/* Returns whether the target has answered. If the batch returns to the queue, the unsent parcels
+ * in `behind` follow it. */
+static bool send_batch(struct tsm_queue *q, struct list *batch, struct list *behind,
+                       struct tsm_buf *joined, struct tsm_delivery *d)
 {
     const struct tsm_parcel *p = batch->first->parcel;
     struct tsm_str content = tsm_buf_view(&p->content);
@@ -425,7 +430,7 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *
     bool unsettled = end == TSM_DELIVERY_FAILED && is_unsettled(d) &&
                      batch->first->way != TSM_WAY_SAFE && !batch->first->unsure;
     if (end == TSM_DELIVERY_FAILED && !unsettled) {
-        keep_for_later(q, batch, d);
+        keep_for_later(q, batch, behind, d);
         return false;
     }
     if (unsettled && !several) {
@@ -448,13 +453,8 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *
         struct list one = {0};
         append(&one, pop(batch));
         one.first->id = tsm_target_take_id(q->opt.target);
-        if (!send_batch(q, &one, joined, d)) {
-            pthread_mutex_lock(&q->mutex);
-            land(q, batch);
-            put_back(&q->direct, batch);
-            pthread_mutex_unlock(&q->mutex);
+        if (!send_batch(q, &one, batch, joined, d))
             return false;
-        }
     }
     return true;
 }
@@ -534,7 +534,7 @@ static void *send_main(void *queue)
         if (late.first)
             fail_late(q, &late);
         if (batch.first)
-            send_batch(q, &batch, &joined, &d);
+            send_batch(q, &batch, &(struct list){0}, &joined, &d);
         if (looks)
             look_for_target(q);
         if (joined.cap > 2 * TSM_PARCEL_MOST)
@@ -727,7 +727,6 @@ int tsm_queue_open(const struct tsm_queue_options *opt, struct tsm_queue **out, 
     struct tsm_queue *q = tsm_calloc(1, sizeof *q);
     struct tsm_backlog_options backlog = {opt->fs, opt->dir, opt->log, opt->log_ctx};
     q->opt = *opt;
-    q->flying = tsm_calloc(SERIES, sizeof *q->flying);
     pthread_mutex_init(&q->mutex, NULL);
     pthread_cond_init(&q->to_send, NULL);
     pthread_cond_init(&q->to_keep, NULL);
@@ -780,7 +779,7 @@ void tsm_queue_close(struct tsm_queue *q)
         return;
     tsm_queue_stop(q);
     TSM_ASSERT(!q->direct.first && !q->keep.first && !q->keeping);
-    tsm_free(q->flying);
+    tsm_in_flight_release(&q->flying);
     tsm_drain_close(q->drain);
     tsm_backlog_close(q->backlog);
     pthread_cond_destroy(&q->to_send);

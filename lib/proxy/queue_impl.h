@@ -7,6 +7,7 @@
 #include "base/job.h"
 #include "base/time.h"
 #include "proxy/queue.h"
+#include "proxy/write_order.h"
 
 enum {
     /* For the answer of a target. When it is away for longer, nobody is kept waiting. Elections
@@ -47,7 +48,7 @@ struct tsm_queue {
     pthread_mutex_t mutex; /* for all below */
     pthread_cond_t to_send, to_keep;
     struct list direct, keep;
-    uint32_t *flying; /* points on their way to the target, by the hash of their series */
+    struct tsm_in_flight flying;
     bool asked;       /* somebody wants to know whether the target is there */
     bool looking;     /* a thread looks */
     bool refuses;     /* it answers, but does not take the backlog: only that tells when it does */

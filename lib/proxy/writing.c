@@ -11,9 +11,10 @@
 #include "base/names.h"
 #include "base/num.h"
 #include "format/line.h"
+#include "proxy/write_order.h"
 #include "base/banned.h"
 
-enum { ROUNDS_MOST = 32 };
+enum { ROUNDS_MOST = 32, PARTITIONS = 4 };
 enum { LOST_MOST = 10 }; /* names in an answer */
 
 struct part {
@@ -30,6 +31,8 @@ struct tsm_writing {
     size_t n, cap, unsent;
     size_t ends[ROUNDS_MOST], pauses; /* between rounds: meta/split_fields.h */
     size_t round;                     /* that is being cut; later: the first that is not sent */
+    uint64_t *hashes;                 /* of the series of all points, while they are cut */
+    bool mixes_types;
     enum tsm_queue_way way;
     size_t left; /* parts whose targets have not answered */
     size_t stored, spooled;
@@ -250,7 +253,6 @@ static struct tsm_parcel *pack(struct tsm_str db, struct tsm_str rp,
     struct ending last = {0};
     size_t i = *from;
     tsm_buf_grow(&p->content, bytes_of_lines(points, groups, group, i, most));
-    p->series = tsm_alloc((points->n - i) * sizeof *p->series);
     for (; i < points->n; i++) {
         const struct tsm_point *point = &points->points[i];
         if (groups && groups[i] != group)
@@ -262,7 +264,7 @@ static struct tsm_parcel *pack(struct tsm_str db, struct tsm_str rp,
         else
             tsm_line_point(&p->content, point, points->fields);
         tsm_buf_byte(&p->content, '\n');
-        p->series[p->points++] = (uint16_t)point->hash;
+        p->points++;
     }
     *from = i;
     return p;
@@ -325,10 +327,46 @@ static void note_places(struct tsm_parcel *p, const uint64_t *groups, uint64_t g
             p->places[n++] = (uint32_t)i + 1;
 }
 
+/* p is as above. There is room for one more hash. */
+static void note_series(const struct tsm_writing *w, struct tsm_parcel *p, const uint64_t *groups,
+                        uint64_t group, size_t from)
+{
+    p->series = tsm_calloc(p->points + 1, sizeof *p->series);
+    for (size_t i = from; p->nseries < p->points; i++)
+        if (!groups || groups[i] == group)
+            p->series[p->nseries++] = w->hashes[i];
+}
+
 void tsm_writing_find_rounds(struct tsm_writing *w, const struct tsm_split_fields *fields,
                              const struct tsm_points *points)
 {
     w->pauses = tsm_split_fields_rounds(fields, points, w->ends, ROUNDS_MOST) - 1;
+}
+
+/* Consecutive pieces of a write mostly share series, and would be sent one at a time. Partitions
+ * share none. Their parcels alternate, as only the first parcel of a queue can leave. */
+static void cut_by_series(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str db,
+                          struct tsm_str rp, const struct tsm_points *points,
+                          const uint64_t *groups, uint64_t group)
+{
+    uint64_t *partitions = tsm_calloc(points->n, sizeof *partitions);
+    size_t from[PARTITIONS] = {0}, left = 0;
+    for (size_t i = 0; i < points->n; i++) {
+        bool own = !groups || groups[i] == group;
+        partitions[i] = own ? (w->hashes[i] >> 32) % PARTITIONS : PARTITIONS;
+        left += own;
+    }
+    for (size_t k = 0; left; k = (k + 1) % PARTITIONS) {
+        size_t first = from[k];
+        struct tsm_parcel *p = pack(db, rp, points, partitions, k, &from[k], TSM_PARCEL_MOST);
+        p->terms = w->terms;
+        note_series(w, p, partitions, k, first);
+        if (p->points)
+            tsm_writing_add(w, q, p);
+        left -= p->points;
+        tsm_parcel_unref(p);
+    }
+    tsm_free(partitions);
 }
 
 void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str db,
@@ -336,13 +374,28 @@ void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str 
                      uint64_t group)
 {
     struct tsm_points head = *points; /* up to the end of the round */
+    bool direct = !w->any;            /* a spool sends one batch at a time */
+    if (direct && !w->hashes) {
+        w->hashes = tsm_order_hashes(points);
+        w->mixes_types = tsm_order_mixes_types(points);
+    }
     w->round = 0;
+    /* The pieces of a write with an id are named by their positions: sender_of_piece(). */
+    if (direct && !w->mixes_types && !w->terms.id.sender &&
+        bytes_of_lines(points, groups, group, 0, SIZE_MAX) > TSM_PARCEL_MOST) {
+        cut_by_series(w, q, db, rp, points, groups, group);
+        return;
+    }
     for (size_t from = 0; from < points->n;) {
         w->round += w->round < w->pauses && from == w->ends[w->round];
         head.n = w->round < w->pauses ? w->ends[w->round] : points->n;
         size_t first = from;
         struct tsm_parcel *p = pack(db, rp, &head, groups, group, &from, TSM_PARCEL_MOST);
         p->terms = w->terms;
+        if (direct)
+            note_series(w, p, groups, group, first);
+        if (direct && w->mixes_types) /* a common hash keeps all pieces in order */
+            p->series[p->nseries++] = w->hashes[0];
         if (p->terms.id.sender)
             note_places(p, groups, group, first);
         if (p->terms.id.sender && p->points < points->n)
@@ -355,6 +408,7 @@ void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str 
 
 void tsm_writing_send(struct tsm_writing *w, enum tsm_queue_way way)
 {
+    tsm_free(w->hashes);
     w->way = way;
     w->round = 0;
     w->unsent = w->n;

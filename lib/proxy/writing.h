@@ -26,14 +26,15 @@ void tsm_writing_add(struct tsm_writing *w, struct tsm_queue *q, struct tsm_parc
 void tsm_writing_find_rounds(struct tsm_writing *w, const struct tsm_split_fields *fields,
                              const struct tsm_points *points);
 /* The points, with groups (per point) only those of one group, as parcels of at most
- * TSM_PARCEL_MOST bytes, or one point. */
+ * TSM_PARCEL_MOST bytes, or one point. All calls for a write must pass the same points. */
 void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str db,
                      struct tsm_str rp, const struct tsm_points *points, const uint64_t *groups,
                      uint64_t group);
 /* All is added. It frees itself after done(). */
 void tsm_writing_send(struct tsm_writing *w, enum tsm_queue_way way);
 
-/* The points as one parcel; groups as above. */
+/* The points as one parcel; groups as above. The parcel lists no series, so it keeps its order only
+ * in a spool or in a queue with the option `single`. */
 struct tsm_parcel *tsm_writing_pack(struct tsm_str db, struct tsm_str rp,
                                     const struct tsm_points *points, const uint64_t *groups,
                                     uint64_t group);

@@ -1,11 +1,14 @@
 """tests/bench/proxy.py: what tsm-proxy costs: writes and queries through it, and straight to the server behind it.
 
-Called by run.sh. Environment: BUILD; DEVICES, ROWS (per device), KEEP=1.
+Called by run.sh. Environment: BUILD; DEVICES, ROWS (per device), KEEP=1; PARTS (default: "writes queries group").
+The part "group" also takes BESIDE=FOLDER with other programs, GROUP_ROWS and RUNS.
 """
 
+import contextlib
 import json
 import os
 import shutil
+import statistics
 import sys
 import time
 
@@ -15,14 +18,19 @@ sys.dont_write_bytecode = True
 
 from cluster import Proxy as Cluster  # noqa: E402
 from measure import cpu_of, run  # noqa: E402
-from raftd import Raftd  # noqa: E402
-from results import BENCH, DEVICES, ROWS, WORK, Results, fresh, ratio  # noqa: E402
+from raftd import Raftd, unite  # noqa: E402
+from results import BENCH, BUILD, DEVICES, ROWS, WORK, Results, fresh, ratio  # noqa: E402
+from testbed import start_group  # noqa: E402
 from tsmproxy import Proxy  # noqa: E402
 
 # Clients, rows of a request, requests.
 LOADS = [(1, 1, 3000), (8, 10, 10000), (8, 1000, DEVICES * ROWS // 1000)]
 MOST_MS = 2  # that a write may take longer
 TIMES = 31
+GROUP_ROWS = int(os.environ.get("GROUP_ROWS", 800000))
+RUNS = int(os.environ.get("RUNS", 3))
+# Name, hosts, clients, rows of a request. The first is the load of TSBS on two cores.
+BATCHES = [("shared series", 4000, 2, 10000), ("disjoint series", 40000, 8, 2500)]
 QUERIES = [("the last value of a series", "SELECT last(humidity) FROM devices WHERE devname = 'dev_7'"),
            ("one series by hours", "SELECT mean(humidity) FROM devices WHERE devname = 'dev_7' GROUP BY time(1h)"),
            ("all series by a tag", "SELECT max(humidity) FROM devices GROUP BY devgroup"),
@@ -86,15 +94,68 @@ def ask(results, path):
             results.row(name, ["%.1f ms" % x[TIMES // 2] for x in taken])
 
 
+def load_group(programs, proxied, path, clients, batch):
+    """Loads a new group of three. The proxy's list of members begins with a follower."""
+    with contextlib.ExitStack() as stack:
+        nodes = unite([Raftd(fresh("node%d" % i), "-q", "--backup-bind", "none") for i in range(3)])
+        for node in nodes:
+            node.program = os.path.join(programs, "tsm-raftd")
+            stack.callback(node.kill)
+        door = leader = start_group(nodes)
+        leader.execute("CREATE DATABASE db")
+        if proxied:
+            members = ["127.0.0.1:%d" % n.port for n in sorted(nodes, key=lambda n: n is leader)]
+            door = Proxy(fresh("spool"), "-q", "--cluster", ",".join(members))
+            door.program = os.path.join(programs, "tsm-proxy")
+            stack.enter_context(door).execute("SHOW DATABASES")
+        servers = nodes + [door] * proxied
+        before = [cpu_of(s.process.pid) for s in servers]
+        done = json.loads(run([os.path.join(BENCH, "load"), "--clients", str(clients), "--batch", str(batch),
+                               "http://127.0.0.1:%d/write?db=db" % door.port, path], timeout=600).out)
+        cpu = [cpu_of(s.process.pid) - b for s, b in zip(servers, before)]
+        counted = door.query("SELECT count(usage_user) FROM cpu", "db")[1]
+        if b",%d]]" % done["rows"] not in counted:
+            raise RuntimeError("%d rows were written: %s" % (done["rows"], counted))
+        return {"rate": done["rows"] / done["seconds"], "cores": sum(cpu) / done["seconds"],
+                "nodes": sum(cpu[:3]) * 1e6 / done["rows"], "proxy": sum(cpu[3:]) * 1e6 / done["rows"]}
+
+
+def keep_up(results):
+    results.table("TSBS rows into a group of three: straight to the leader; through a proxy. Median of %d" % RUNS,
+                  ["batches", "rows per second", "ratio", "busy cores", "CPU of the nodes, µs a row", "of the proxy"])
+    builds = {"ours": BUILD} | ({"beside": os.environ["BESIDE"]} if os.environ.get("BESIDE") else {})
+    path = os.path.join(WORK, "tsbs.lp")
+    for name, hosts, clients, batch in BATCHES:
+        run([os.path.join(BENCH, "tsbs"), "cpu", str(hosts), str(GROUP_ROWS // hosts)], out_path=path)
+        os.sync()
+        runs = [{(build, proxied): load_group(programs, proxied, path, clients, batch)
+                 for build, programs in builds.items() for proxied in (False, True)} for _ in range(RUNS)]
+        for build in builds:
+            f = {key: tuple(statistics.median(r[build, proxied][key] for r in runs) for proxied in (False, True))
+                 for key in ("rate", "cores", "nodes", "proxy")}
+            share, label = f["rate"][1] / f["rate"][0], "%s, %s" % (name, build)
+            results.figures[label] = f
+            results.row(label, ["%.0f; %.0f" % f["rate"], "%.2f" % share, "%.2f; %.2f" % f["cores"],
+                                "%.2f; %.2f" % f["nodes"], "%.2f" % f["proxy"][1]])
+            if build == "ours":
+                results.goal("%s: 0.8 of the leader's rate" % name, "%.2f" % share, share >= 0.8)
+
+
 def main():
     start, results = time.monotonic(), Results()
     os.makedirs(WORK, exist_ok=True)
     path = os.path.join(WORK, "proxy.lp")
-    run([os.path.join(BENCH, "generate"), "--devices", str(DEVICES), "--rows", str(ROWS)], out_path=path)
+    parts = os.environ.get("PARTS", "writes queries group").split()
+    if parts != ["group"]:
+        run([os.path.join(BENCH, "generate"), "--devices", str(DEVICES), "--rows", str(ROWS)], out_path=path)
     os.sync()  # else it comes to the disk while others wait for their writes
     try:
-        measure(results, path)
-        ask(results, path)
+        if "writes" in parts:
+            measure(results, path)
+        if "queries" in parts:
+            ask(results, path)
+        if "group" in parts:
+            keep_up(results)
     finally:
         if not os.environ.get("KEEP"):
             shutil.rmtree(WORK, ignore_errors=True)

@@ -8,7 +8,7 @@
 #   aged     dashboards on servers that age: a fleet with churn, a house; see aged.py --help
 #   cliffs   single costs that can grow with a server's age; see cliffs.py --help
 #   group    three tsm-raftd as one group
-#   proxy    what tsm-proxy costs
+#   proxy    what tsm-proxy costs; BESIDE=FOLDER compares its load of a group
 #   move     a measurement moves to another group; BESIDE=FOLDER compares with the programs there
 #   evict    old files in a bucket
 #   far      queries on a bucket that takes 40 ms for each request

@@ -7,13 +7,15 @@ from harness import BUILD
 
 
 class Proxy(influxd.Influxd):
+    program = os.path.join(BUILD, "tsm-proxy")
+
     def __init__(self, directory, *options, password=None):
         super().__init__(directory)
         self.options = options
         self.environment |= {"TSM_PASSWORD": password} if password else {}
 
     def command(self):
-        return [os.path.join(BUILD, "tsm-proxy"), "-d", self.directory, "--bind", "127.0.0.1:%d" % self.port, *self.options]
+        return [self.program, "-d", self.directory, "--bind", "127.0.0.1:%d" % self.port, *self.options]
 
     def access(self):
         return "-H", "http://%s127.0.0.1:%d" % ("%s:%s@" % self.user if self.user else "", self.port)

@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "proxy/queue.h"
+#include "proxy/write_order.h"
 #include "proxy/writing.h"
 #include "served.h"
 #include "temp_dir.h"
@@ -81,6 +82,8 @@ static struct tsm_parcel *pack(const char *lines)
     struct tsm_buf name = {0}; /* only who names a map is told of a move */
     tsm_parcel_database(&name, &(struct tsm_group_map){0}, TSM_STR("db"), 0, 0);
     struct tsm_parcel *p = tsm_writing_pack(tsm_buf_view(&name), TSM_STR(""), &points, NULL, 0);
+    p->series = tsm_order_hashes(&points);
+    p->nseries = points.n;
     tsm_buf_release(&name);
     tsm_points_release(&points);
     return p;
@@ -258,6 +261,51 @@ static void test_who_is_told(void **state)
     assert_true(rejected[0] == 0 && rejected[1] == 0 && rejected[2] == 2);
 }
 
+static void await_requests(size_t n)
+{
+    for (int i = 0; i < 3000 && atomic_load(&group.requests) < n; i++)
+        usleep(10000);
+    assert_int_equal(group.requests, n);
+}
+
+/* The group does not say whose point it has rejected, so the joined parcels are sent singly. */
+static void test_order_of_parcels_that_are_sent_singly(void **state)
+{
+    uint64_t rejected[3];
+    (void)state;
+    start((enum answer[]){ALL, AGAIN, AWAY}, 3, 0);
+    atomic_store(&group.holds, true);
+    send_lines(TSM_WAY_DIRECT, "m v=1 1\n", &rejected[0]);
+    await_requests(1);
+    send_lines(TSM_WAY_DIRECT, "m v=2 1\nm bad=1 2\n", &rejected[1]);
+    send_lines(TSM_WAY_DIRECT, "m v=3 1\n", &rejected[2]);
+    atomic_store(&group.holds, false);
+    await_requests(5);
+    stop();
+    assert_true(group.points[2] == 2 && group.points[3] == 2 && group.points[4] == 1);
+    assert_int_equal(group.numbers[2], group.numbers[3]);
+}
+
+/* The set is rebuilt several times. */
+static void test_series_in_flight(void **state)
+{
+    enum { SERIES = 100000 };
+    const uint64_t spread = 0x9e3779b97f4a7c15;
+    struct tsm_in_flight f = {0};
+    (void)state;
+    for (uint64_t i = 0; i < SERIES; i++) {
+        tsm_in_flight_add(&f, i * spread);
+        if (i % 100 == 0)
+            tsm_in_flight_add(&f, i * spread);
+        tsm_in_flight_remove(&f, i * spread);
+    }
+    for (uint64_t i = 0; i < SERIES; i++)
+        assert_int_equal(tsm_in_flight_has(&f, i * spread), i % 100 == 0);
+    assert_false(tsm_in_flight_has(&f, 1ull << 63));
+    assert_true(f.finder.n < SERIES / 4);
+    tsm_in_flight_release(&f);
+}
+
 /* Another mirror may have acknowledged these parcels: one is in flight, and one waits behind it. */
 static void test_stop_spools_what_a_mirror_lacks(void **state)
 {
@@ -360,6 +408,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_who_is_told, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_stop_spools_what_a_mirror_lacks, make_temp,
                                         remove_temp),
+        cmocka_unit_test_setup_teardown(test_order_of_parcels_that_are_sent_singly, make_temp,
+                                        remove_temp),
+        cmocka_unit_test(test_series_in_flight),
         cmocka_unit_test_setup_teardown(test_turns_at_a_slow_group, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_rest_that_comes_again, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_others_get_their_part_once, make_temp, remove_temp),

@@ -19,6 +19,9 @@ struct tsm_write_to {
     bool all;      /* consistency=all */
     bool parsed;   /* the points are as tsm_line_parse() has made them */
     bool has_room; /* await_room() has said so */
+    /* Takes the text and the points if the service is done with them early. It is valid until the
+     * write is answered. May be NULL. */
+    struct tsm_spares *spares;
 };
 
 /* What became of a write. The texts are valid until tsm_written_fn returns. */
@@ -136,6 +139,7 @@ struct tsm_service {
      */
     int (*enter)(void *ctx, struct tsm_str seen, bool strong, struct tsm_err *err);
     void (*index)(void *ctx, char text[TSM_INDEX_TEXT]);
+    bool (*leads)(void *ctx); /* Whether this member is the leader. May be NULL. */
     /* Whether other members have the same points. May be NULL. */
     bool (*has_peers)(void *ctx);
     bool in_cluster; /* it is a node with a map, and gets requests that others have routed */

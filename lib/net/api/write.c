@@ -164,6 +164,10 @@ static void answer(struct tsm_request *r, const struct tsm_write_result *result)
         call->tell_stored(r, result->code == TSM_OK ? stored : 0);
     if (result->code == TSM_OK) {
         tsm_call_add_index(r);
+        if (api->service->leads && tsm_parameter(&r->url, TSM_STR("map")).n)
+            tsm_request_header(
+                r, "X-Tsm-Role",
+                tsm_str_of(api->service->leads(api->service->ctx) ? "leader" : "follower"));
         TSM_API_COUNT(api, points_written, stored);
         TSM_API_COUNT(api, points_dropped, rejected);
         if (rejected || call->parse_errors.len)
@@ -485,7 +489,8 @@ static void hand_to_service(struct tsm_request *r, struct tsm_str database, stru
                               .ignore_limits = tsm_write_ignores(r),
                               .all = wants_all(r),
                               .parsed = tsm_call(r)->parsed,
-                              .has_room = tsm_call(r)->has_room};
+                              .has_room = tsm_call(r)->has_room,
+                              .spares = tsm_call(r)->api->spares};
     to.id = tsm_call_write_id(r);
     if (tsm_call(r)->opt->dialect == TSM_DIALECT_1_12 && !to.ignore_limits)
         tsm_points_limit_strings(points, withhold, r);

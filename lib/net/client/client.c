@@ -53,6 +53,7 @@ struct tsm_client {
     char content_type[64], index[64], limits[64], reason[64];
     int64_t time;
     unsigned retry_after;
+    enum tsm_server_role role;
 };
 
 /* ---- making one ------------------------------------------------------------------------------ */
@@ -249,6 +250,8 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
         keep(c->limits, v);
     } else if (tsm_curl_header(p, n, TSM_REASON_HEADER, &v)) {
         keep(c->reason, v);
+    } else if (tsm_curl_header(p, n, "X-Tsm-Role", &v)) {
+        c->role = tsm_str_eq(v, TSM_STR("leader")) ? TSM_SERVER_LEADER : TSM_SERVER_FOLLOWER;
     } else if (tsm_curl_header(p, n, "X-Tsm-Time", &v)) {
         if (!tsm_parse_int(v, &c->time))
             c->time = 0;
@@ -527,6 +530,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
                                         .cancelled = poll_caller,
                                         .ctx = c};
     c->time = 0;
+    c->role = TSM_SERVER_UNKNOWN;
     set_options(c, r, tsm_buf_cstr(&url), r->form ? tsm_buf_view(&form) : r->body, why);
     headers = add_header(c, headers, "Accept", tsm_str_of(r->accept));
     headers = add_header(c, headers, "X-Tsm-Index", r->index);
@@ -552,6 +556,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     *head = response_of(c, status);
     head->time = c->time;
     head->retry_after = c->retry_after;
+    head->role = c->role;
     head->silent = c->silent;
     c->curl.slist_free_all(headers);
     tsm_buf_release(&url);

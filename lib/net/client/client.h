@@ -58,6 +58,8 @@ int tsm_client_is_tsmkit(struct tsm_client *c, bool *is, struct tsm_err *err);
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
+enum tsm_server_role { TSM_SERVER_UNKNOWN, TSM_SERVER_LEADER, TSM_SERVER_FOLLOWER };
+
 /* What a response means. All is zero if none has come. */
 struct tsm_response {
     long status;
@@ -68,6 +70,7 @@ struct tsm_response {
     bool silent;                     /* the request was given up, as pings got no answer */
     int64_t time;                    /* X-Tsm-Time: the server's clock; 0: not told */
     unsigned retry_after;            /* Retry-After: seconds to wait; 0: not told */
+    enum tsm_server_role role;       /* X-Tsm-Role */
 };
 
 struct tsm_client_parameter {
@@ -94,6 +97,7 @@ struct tsm_client_request {
     int64_t hurry;
     /* The caller may repeat it elsewhere if its server goes silent: see net/client/target.h. */
     bool repeatable;
+    bool to_leader; /* a target prefers the leader of its group */
     /* Is called with ctx about ten times a second, with the nanoseconds since the last byte was
      * sent or received. True: the caller knows that the server is silent. May be NULL. */
     bool (*waits)(void *ctx, int64_t quiet);

@@ -22,6 +22,7 @@ enum {
 #define PROBE_AFTER (250 * TSM_MSEC) /* without a byte of a request */
 #define YIELD_AFTER (2 * TSM_SEC)    /* the same, for a query whose member answers pings */
 #define COMEBACK (300 * TSM_MSEC)    /* for a prober to notice that its member is back */
+#define SEEK_AGAIN (10 * TSM_SEC)    /* before the search for the leader returns to a member */
 
 struct member {
     char *url;
@@ -31,6 +32,7 @@ struct member {
     size_t nidle;
     char *name; /* without a password */
     struct tsm_prober *prober;
+    int64_t seek_at; /* monotonic: the search for the leader skips it until then */
 };
 
 struct tsm_target {
@@ -39,8 +41,10 @@ struct tsm_target {
     atomic_size_t n; /* those below stay in place */
     char *name;
     pthread_mutex_t mutex;
-    size_t last;   /* the member that answered last */
-    char seen[64]; /* the newest X-Tsm-Index of any answer */
+    size_t last;           /* the member that answered last */
+    struct member *leader; /* NULL: not known */
+    bool seeks;            /* the last response to a request with `to_leader` was a follower's */
+    char seen[64];         /* the newest X-Tsm-Index of any answer */
     atomic_int yielded;
     atomic_llong next_comeback; /* monotonic: no request waits for silent members before */
     char limits[64];
@@ -317,6 +321,23 @@ static void note_headers(struct tsm_target *t, const struct tsm_client *c)
     pthread_mutex_unlock(&t->mutex);
 }
 
+/* Learns from a request with `to_leader`. */
+static void note_role(struct tsm_target *t, size_t member, enum tsm_server_role role, bool failed)
+{
+    struct member *m = &t->members[member];
+    pthread_mutex_lock(&t->mutex);
+    if (role == TSM_SERVER_LEADER) {
+        t->leader = m;
+        for (size_t i = 0; i < t->n; i++)
+            t->members[i].seek_at = 0; /* any member may be the next leader */
+    } else if (role == TSM_SERVER_FOLLOWER || failed) {
+        t->leader = t->leader == m ? NULL : t->leader;
+        m->seek_at = tsm_monotonic() + SEEK_AGAIN;
+    }
+    t->seeks = role == TSM_SERVER_FOLLOWER;
+    pthread_mutex_unlock(&t->mutex);
+}
+
 void tsm_target_index(struct tsm_target *t, char text[64])
 {
     pthread_mutex_lock(&t->mutex);
@@ -444,6 +465,8 @@ static int ask_member(struct tsm_target *t, size_t member, const struct tsm_clie
             *anew = tsm_credential_refused(t->opt.credential,
                                            a->head.reason == TSM_REASON_REVOKED) &&
                     own.anonymous && t->opt.user;
+        if (r->to_leader)
+            note_role(t, member, a->head.role, rc != TSM_OK);
         give_back(t, member, c,
                   rc == TSM_OK || *anew   ? ANSWERED
                   : a->head.status == 503 ? BUSY
@@ -456,14 +479,34 @@ static int ask_member(struct tsm_target *t, size_t member, const struct tsm_clie
     return rc;
 }
 
+static bool is_responsive(const struct member *m)
+{
+    return !m->left && tsm_prober_state(m->prober) < TSM_PROBE_SUSPECT;
+}
+
+/* Returns the leader, or the next member that may be it. The caller holds the mutex. */
+static size_t guess_leader(struct tsm_target *t)
+{
+    if (t->leader && is_responsive(t->leader))
+        return (size_t)(t->leader - t->members);
+    for (size_t i = 0; i < t->n && t->seeks; i++)
+        if (is_responsive(&t->members[i]) && tsm_monotonic() >= t->members[i].seek_at) {
+            t->members[i].seek_at = tsm_monotonic() + SEEK_AGAIN; /* one request is enough */
+            return i;
+        }
+    return t->last;
+}
+
 /* Lists the members in the order in which they are asked. *best is the best state of any. */
-static size_t order_members(struct tsm_target *t, size_t *members, enum tsm_probe_state *best)
+static size_t order_members(struct tsm_target *t, bool to_leader, size_t *members,
+                            enum tsm_probe_state *best)
 {
     size_t suspects[MEMBERS_MOST] = {0}, n = 0, nsuspects = 0, all = t->n;
     *best = TSM_PROBE_SILENT;
     pthread_mutex_lock(&t->mutex);
+    size_t first = to_leader ? guess_leader(t) : t->last;
     for (size_t i = 0; i < all; i++) {
-        size_t at = (t->last + i) % all;
+        size_t at = (first + i) % all;
         if (t->members[at].left)
             continue;
         enum tsm_probe_state state = tsm_prober_state(t->members[at].prober);
@@ -478,17 +521,17 @@ static size_t order_members(struct tsm_target *t, size_t *members, enum tsm_prob
 
 /* A member may have come back just now. So if all are silent, one request in a second waits a
  * moment for the probers. The others fail at once. */
-static size_t choose_members(struct tsm_target *t, size_t *members)
+static size_t choose_members(struct tsm_target *t, bool to_leader, size_t *members)
 {
     enum tsm_probe_state best;
-    size_t n = order_members(t, members, &best);
+    size_t n = order_members(t, to_leader, members, &best);
     int64_t now = tsm_monotonic();
     if (best < TSM_PROBE_SILENT || now < atomic_load(&t->next_comeback))
         return n;
     atomic_store(&t->next_comeback, now + TSM_SEC);
     while (best == TSM_PROBE_SILENT && tsm_monotonic() < now + COMEBACK &&
            tsm_sleep(10 * TSM_MSEC, t->opt.stop))
-        n = order_members(t, members, &best);
+        n = order_members(t, to_leader, members, &best);
     return n;
 }
 
@@ -509,7 +552,7 @@ static int check_member(struct tsm_target *t, size_t member, const struct tsm_cl
 int tsm_target_ask(struct tsm_target *t, const struct tsm_client_request *r,
                    struct tsm_target_answer *a, struct tsm_err *err)
 {
-    size_t members[MEMBERS_MOST + 1], n = choose_members(t, members);
+    size_t members[MEMBERS_MOST + 1], n = choose_members(t, r->to_leader, members);
     struct tsm_target_answer unused = {0};
     bool unknown = false, again = true;
     int rc = TSM_OK;

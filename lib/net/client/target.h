@@ -69,6 +69,9 @@ void tsm_target_answer_release(struct tsm_target_answer *a);
  * A member that goes silent has given no answer, too. With r->repeatable and without r->once, the
  * request counts as one that changes nothing: after silence, 502 or 504 it is TSM_EBUSY.
  *
+ * With r->to_leader, the member that has last called itself the leader is asked first. After a
+ * follower's response, such requests try the other members in turn until they find the leader.
+ *
  * Members are probed while a request waits (net/client/prober.h). A suspect member is asked after
  * the others, and a silent one not at all. A query that waits lets others run (r->control).
  *
