@@ -484,6 +484,12 @@ static bool fetch(void *ctx, struct tsm_str database, const struct tsm_csv_reque
     struct tsm_err err;
     if (!asker.client && !tsm_fs_exists(&tsm_fs_posix, opt.common.data))
         return false;
+    struct run *run = ctx;
+    if (request->flush && run->to->engine && tsm_engine_sync(run->to->engine, &err) != TSM_OK) {
+        tsm_complain(&program, "the files cannot be compared with each other: %s", err.msg);
+        run->lost_rows = true;
+        return false;
+    }
     const struct tsm_client_options client = {
         .stop = &stop, .timeout = opt.patience > TSM_SEC ? opt.patience : TSM_SEC};
     struct tsm_query_control control = {
@@ -496,7 +502,7 @@ static bool fetch(void *ctx, struct tsm_str database, const struct tsm_csv_reque
     tsm_client_free(asker.client);
     if (rc != TSM_OK && rc != TSM_ENOTFOUND && rc != TSM_EACCESS)
         tsm_complain(&program, "warning: the input is not compared with stored rows: %s", err.msg);
-    return rc == TSM_OK;
+    return rc == TSM_OK || rc == TSM_ENOTFOUND;
 }
 
 /* What a server has taken is durable. */

@@ -154,7 +154,7 @@ static bool fetch(void *ctx, struct tsm_str database, const struct tsm_csv_reque
                                           .database = database,
                                           .rp = t->scratch.rp,
                                           .jobs = 1,
-                                          .memory = t->program->common->memory / 4}};
+                                          .memory = t->memory}};
     struct tsm_err err;
     int rc = tsm_stored_rows(&asker, request, rows, &err);
     if (rc == TSM_OK || rc == TSM_ENOTFOUND)
@@ -237,6 +237,7 @@ int tsm_text_files_load(struct tsm_text_files *t, struct tsm_str text,
     int rc = check_query(text, query->dialect, err);
     if (rc != TSM_OK)
         return rc == TSM_EPARSE ? TSM_OK : rc;
+    t->memory = query->memory / 4;
     query->nfiles = 0;
     query->database = load.database;
     query->rp = load.rp;

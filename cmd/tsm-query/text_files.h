@@ -12,6 +12,7 @@ struct tsm_text_files {
     bool names_database; /* true if the user chose the database explicitly, not by $TSM_DB */
     /* The caller zeroes the rest, and closes `scratch` in the end. */
     struct tsm_temp_engine scratch;
+    size_t memory; /* the limit of a query that compares the files with each other */
     struct tsm_rejects rejects;
     bool rejected_line_protocol;
     bool lost_rows; /* true if rows were lost because the input's layout was guessed wrongly */

@@ -4,7 +4,7 @@
 #include "base/time.h"
 #include "base/banned.h"
 
-static void extend(struct tsm_csv_period *period, int64_t time)
+void tsm_csv_extend(struct tsm_csv_period *period, int64_t time)
 {
     period->first = period->any && period->first < time ? period->first : time;
     period->last = period->any && period->last > time ? period->last : time;
@@ -15,7 +15,7 @@ struct tsm_csv_period tsm_csv_period_of(const struct tsm_points *points)
 {
     struct tsm_csv_period times = {0};
     for (size_t i = 0; i < points->n; i++)
-        extend(&times, points->points[i].time);
+        tsm_csv_extend(&times, points->points[i].time);
     return times;
 }
 
@@ -31,7 +31,7 @@ bool tsm_csv_stored_day(const struct tsm_csv *csv, bool newest, int64_t *day)
     struct tsm_csv_period all = *tsm_csv_known_period(csv->context.known, request.measurement);
     tsm_csv_known_rows(csv->context.known, &request, &rows);
     if (rows.n)
-        extend(&all, rows.points[0].time);
+        tsm_csv_extend(&all, rows.points[0].time);
     tsm_points_release(&rows);
     const int64_t time = newest ? all.last : all.first;
     *day = time / TSM_DAY - (time % TSM_DAY < 0);
@@ -117,7 +117,7 @@ int tsm_csv_check_history(struct tsm_csv *csv, const struct tsm_points *points, 
     if (!csv->points)
         advise(csv, points);
     struct tsm_csv_period *run = tsm_csv_known_period(csv->context.known, csv->table->measurement);
-    extend(run, times.first);
-    extend(run, times.last);
+    tsm_csv_extend(run, times.first);
+    tsm_csv_extend(run, times.last);
     return TSM_OK;
 }

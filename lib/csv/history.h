@@ -14,6 +14,7 @@
 
 /* ---- history.c ---- */
 
+void tsm_csv_extend(struct tsm_csv_period *period, int64_t time);
 struct tsm_csv_period tsm_csv_period_of(const struct tsm_points *points);
 /* Returns the time range with its start about `before` nanoseconds earlier, and its end about
  * `after` nanoseconds later, clamped to the valid timestamps. */

@@ -46,7 +46,7 @@ static void add_stored(const struct tsm_csv *csv, struct tsm_csv_known *set,
     bool covered = false;
     for (size_t i = 0; i < 4 && !covered && rows.n < (i < 3 ? MANY : 1); i++) {
         const struct tsm_csv_request request = {measurement, ranges[i], i % 2 == 0,
-                                                CELLS / csv->table->ncolumns + MANY};
+                                                .limit = CELLS / csv->table->ncolumns + MANY};
         rows.n = 0;
         tsm_csv_known_rows(csv->context.known, &request, &rows);
         covered = rows.n && rows.points[0].time == times.last;
@@ -137,7 +137,7 @@ static bool is_mantissa(const struct tsm_csv_magnitude *m, bool bytes)
 }
 
 /* Values also change by themselves, as when an appliance enters standby, so a fit is not enough.
- * Readings with a larger prefix have fractions, and few units are commonly printed with "m". */
+ * Few units are commonly printed with "m". A rise is always doubted: a stored 2 may be 2 kW. */
 static int check_unit(struct tsm_csv *csv, const struct tsm_csv_kind *k,
                       const struct tsm_csv_magnitude *file, const struct tsm_csv_magnitude *stored,
                       struct tsm_err *err)
@@ -155,9 +155,8 @@ static int check_unit(struct tsm_csv *csv, const struct tsm_csv_kind *k,
             continue;
         const double shift = scale.tens + scale.twos * log10(2);
         /* A row of units keeps its prefix whatever the size of the numbers is. */
-        const bool plausible = !k->unit.n ||
-                               (shift < 0 ? stored->fractions
-                                          : !stored->fractions || is_mantissa(file, bytes));
+        const bool plausible = !k->unit.n || shift < 0 || !stored->fractions ||
+                               is_mantissa(file, bytes);
         if (plausible && (shift < 0 || may_be_smaller) && fabs(shift) >= 2 &&
             fits_shifted(file, stored, shift, fmin(2, fabs(shift) - 1)))
             return refuse_unit(csv, k, unit, pow(10, stored->largest), err);

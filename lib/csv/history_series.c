@@ -1,5 +1,6 @@
 /* csv/history_series.c: tells the file of another source from a corrected file. Both overwrite
  * stored rows, but only the first has another constant label and mostly other numbers. */
+#include "base/alloc.h"
 #include "base/time.h"
 #include "csv/history.h"
 #include "csv/series.h"
@@ -241,23 +242,50 @@ static bool needs_check(const struct tsm_csv *csv, struct tsm_csv_period times)
     return any || find_hour(csv, times);
 }
 
-/* Returns the times before or after the earlier CSV files of the run, on the side of `times`. */
-static struct tsm_csv_period outside_run(const struct tsm_csv *csv, struct tsm_csv_period times)
+static uint32_t hash_labels(const struct tsm_csv *csv, const struct tsm_points *points, size_t row)
 {
-    const struct tsm_csv_period run = *tsm_csv_known_period(csv->context.known,
-                                                            csv->table->measurement);
-    if (!run.any)
-        return (struct tsm_csv_period){true, INT64_MIN, INT64_MAX};
-    if (times.first > run.last)
-        return (struct tsm_csv_period){true, run.last + 1, INT64_MAX};
-    return (struct tsm_csv_period){times.last < run.first, INT64_MIN, run.first - 1};
+    uint32_t hash = 0;
+    for (size_t i = 0; i < points->points[row].nfields; i++) {
+        const struct tsm_field *f = &points->fields[points->points[row].first_field + i];
+        const struct tsm_csv_column *column = tsm_csv_column(csv->table, f->name);
+        hash = column && is_label(column) ? 31 * hash + tsm_csv_hash_value(f, 1) : hash;
+    }
+    return hash;
+}
+
+/* Adds the points to their file's bounds. Returns true when those first overlap the bounds of an
+ * earlier file with other labels. Only such a file is worth a flush. */
+static bool begins_overlap(const struct tsm_csv *csv, const struct tsm_points *points)
+{
+    struct tsm_csv_known *k = csv->context.known;
+    TSM_GROW(k->files, k->nfiles + 1, k->capfiles);
+    if (!csv->points || !k->nfiles)
+        k->files[k->nfiles++] = (struct tsm_csv_bounds){0};
+    struct tsm_csv_bounds *own = &k->files[k->nfiles - 1];
+    for (size_t i = 0; i < points->n; i++) {
+        tsm_csv_extend(&own->times, points->points[i].time);
+        tsm_csv_extend(&own->series, (uint32_t)points->points[i].hash);
+    }
+    tsm_csv_extend(&own->labels, hash_labels(csv, points, 0));
+    tsm_csv_extend(&own->labels, hash_labels(csv, points, points->n - 1));
+    const bool before = own->overlaps;
+    for (const struct tsm_csv_bounds *b = k->files; b < own && own->labels.last && !own->overlaps;
+         b++)
+        own->overlaps = b->times.last >= own->times.first && b->times.first <= own->times.last &&
+                        b->series.last >= own->series.first &&
+                        b->series.first <= own->series.last &&
+                        (b->labels.first != own->labels.last ||
+                         b->labels.last != own->labels.first);
+    return own->overlaps && !before;
 }
 
 int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points,
                             struct tsm_csv_period times, struct tsm_err *err)
 {
     if (!csv->context.known->ask && !csv->points && !find_hour(csv, times))
-        csv->checked = outside_run(csv, times); /* Without a database there are no other rows. */
+        csv->checked = (struct tsm_csv_period){true, INT64_MIN, INT64_MAX}; /* nothing is stored */
+    const bool flush = csv->context.samples && begins_overlap(csv, points);
+    csv->checked.any &= !flush;
     if (!needs_check(csv, times))
         return TSM_OK;
     const size_t n = csv->table->ncolumns;
@@ -265,7 +293,7 @@ int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points
     c.measurement = tsm_csv_measurement_of(points->points, &c.stored.arena);
     c.cells = tsm_arena_alloc(&c.stored.arena, n * sizeof(void *));
     c.columns = tsm_arena_calloc(&c.stored.arena, n * sizeof *c.columns);
-    const struct tsm_csv_request request = {c.measurement, times,
+    const struct tsm_csv_request request = {c.measurement, times, .flush = flush,
                                             .limit = (csv->points ? LATER_CELLS : CELLS) / n + RUN};
     const struct tsm_csv_period gap = next_gap(&c, csv->checked);
     if (!gap.any)

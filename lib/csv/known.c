@@ -45,7 +45,8 @@ struct tsm_csv_period *tsm_csv_known_period(struct tsm_csv_known *k, struct tsm_
 void tsm_csv_known_rows(struct tsm_csv_known *k, const struct tsm_csv_request *request,
                         struct tsm_points *rows)
 {
-    const struct tsm_csv_name *m = tsm_csv_known_name(k, request->measurement, TSM_STR(""));
+    struct tsm_csv_name *m = tsm_csv_known_name(k, request->measurement, TSM_STR(""));
+    m->stored |= request->flush;
     if (!k->fetch || k->unreadable || (!m->stored && (m->asked || k->questions > SINGLE_QUESTIONS)))
         return;
     k->unreadable = !k->fetch(k->ctx, request, rows);
@@ -79,6 +80,7 @@ void tsm_csv_known_release(struct tsm_csv_known *k)
 {
     tsm_map_release(&k->places);
     tsm_free(k->names);
+    tsm_free(k->files);
     tsm_buf_release(&k->key);
     tsm_buf_release(&k->location);
     tsm_arena_release(&k->keys);

@@ -24,6 +24,7 @@ struct tsm_csv_request {
     struct tsm_csv_period times; /* if this is empty, all times are searched */
     bool backward;
     size_t limit;
+    bool flush; /* the rows that this run has written must be made visible first */
 };
 
 /* A summary of a field's absolute values, without zeros. */
@@ -55,6 +56,12 @@ struct tsm_csv_known {
         struct tsm_csv_period period;
     } * names;
     size_t n, cap;
+    /* Each CSV file of the run has the range of its times, series hashes and label hashes here. */
+    struct tsm_csv_bounds {
+        struct tsm_csv_period times, series, labels;
+        bool overlaps; /* it may replace rows of an earlier file with other labels */
+    } * files;
+    size_t nfiles, capfiles;
     size_t questions;
     bool asking, unreadable;
     struct tsm_buf key;

@@ -91,7 +91,7 @@ stations() {
 }
 
 @test "standby is no other prefix, and the first advice converts nothing" {
-    for row in '1500 1900 2 W' '900 950 1.2 W' '2 3 2000 W' '2 3 900 W' '1.5 2.1 0.002 kW'; do
+    for row in '1500 1900 2 W' '900 950 1.2 W' '1.5 2.1 0.002 kW'; do
         read -r a b c unit <<<"$row"
         piece 0 "time,v\nD1,$a $unit\nD2,$b $unit"
         piece 0 "time,v\nD3,$c $unit"
@@ -102,6 +102,19 @@ stations() {
     piece 2 'time,v\nD2,1.2 kW'
     follow
     values '950 1.2'
+}
+
+@test "a thousandfold rise after whole numbers needs their unit" {
+    piece 0 'time,v\nD1,2 kW'
+    piece 2 'time,v\nD2,900 W'
+    piece 2 'time,v\nD2,2000 W'
+    follow kW
+    values '2 2'
+    rm -r data
+    piece 0 'time,v\nD1,2 W'
+    piece 2 'time,v\nD2,2000 W'
+    follow
+    values '2 2000'
 }
 
 @test "a row of units is compared and converted like units in cells" {
@@ -258,6 +271,27 @@ stations() {
     values 1 "s = 'north'"
 }
 
+@test "an overlap beyond the sample of an earlier file of the run is noticed" {
+    { echo time,s,v && seq -f '%.0f,north,1' 1700000000 1700100000; } >first.csv
+    launch 0 tsm-raftd -d node
+    ready 0
+    for dir in data node; do
+        place=(-d "$dir" -b db)
+        piece 2 'time,s,v\n1700090001,south,2' --memory 32M --measurement m first.csv
+        follow
+        values 1 "time = 1700090001s AND s = 'north'"
+        values 2 "s = 'south'"
+    done
+}
+
+@test "files with other times or the same label cost no flush" {
+    printf 'time,s,v\n1700000001,a,1\n' >1.csv
+    printf 'time,s,v\n1700000009,b,2\n' >2.csv
+    printf 'time,s,v\n1700000005,c,3\n' >3.csv
+    piece 0 'time,s,v\n1700000005,c,3\n1700000006,c,4' --measurement m [123].csv
+    [ "$(find data -name '*.tsm' | wc -l)" = 1 ]
+}
+
 @test "a second sensor gets a command that keeps the history together" {
     for tags in '' --tags=s; do
         rm -rf data
@@ -348,4 +382,13 @@ stations() {
     values 1.039
     piece 2 'time;s;v\nD1;c;2.5'
     [[ $output == *'run: tsm-edit --host'* && $output != *boss:b* ]]
+}
+
+@test "tsm-query compares files of many series within its default memory" {
+    for t in 0 1 2 3; do
+        [ -e $((t % 2)).csv ] || echo time,host,s,v >$((t % 2)).csv
+        seq -f "170000000$t,h%.0f,s$((t % 2)),1" 20000 >>$((t % 2)).csv
+    done
+    run -0 tsm-query --measurement m -f csv 'SELECT count(v) FROM m' 0.csv 1.csv
+    [[ $output == *,80000 ]]
 }
