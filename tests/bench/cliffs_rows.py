@@ -269,6 +269,36 @@ def first_query(who, scale):
     yield Line("after the load of TSBS, ms", *loaded(who, hosts(scale))[1:], {"victoria": 1})
 
 
+def one_field(who, scale):
+    costs = {}
+    with serving(who) as driver:
+        for width in 2, 35:
+            rest = "".join(f",f{field}={field}i" for field in range(1, width))
+            for step in range(4):
+                post(driver, "/write?db=bench&precision=s", "".join(
+                    f"m{width},host=h{host} used={host % 100}i{rest} {START + 30 * step}\n"
+                    for host in range(scaled(5000, scale))))
+            query = Query(f"SELECT mean(used) FROM m{width} WHERE time >= {START}s "
+                          f"AND time < {START + 120}s GROUP BY time(1m)")
+            answer, costs[width] = answer_to(driver, query), typical(query_cpu, driver, query)
+            if files_below(driver.server.directory, ".tsm"):
+                raise Failed("the points were flushed")
+            yield Line(f"of {width} in memory, CPU ms", costs[width], answer)
+    yield Line("factor for 35 fields over 2", costs[35] / costs[2], goals={"itself": 1.5})
+
+
+def after_load(who, scale):
+    data, name = hosts(scale), "groupby-orderby-limit"
+    query = data.queries(0)[name]
+    with serving(who) as driver:
+        driver.load(text_of(*data.command(BENCH)))
+        wait_idle(driver.pid)
+        answer = answer_to(driver, query)
+        yield Line(name + ", ms", typical(lambda: 1000 * driver.ask(query, False)[0]), answer,
+                   {"beside": 1 / 3})
+        yield Line(name + ", CPU ms", typical(query_cpu, driver, query))
+
+
 def over_shards(text, goals, memory_goals, who, scale):
     with serving(who, stored(who, house(scale))) as driver:
         first, _, peaks = watch(driver.pid, lambda: query_cpu(driver, Query(text)))
@@ -447,6 +477,8 @@ ROWS = {  # name: function, peer
     "cold": (cold, "influxd"),
     "new-series": (new_series, "victoria"),
     "first-query": (first_query, "victoria"),
+    "one-field": (one_field, None),
+    "after-load": (after_load, None),
     "tag-values": (functools.partial(over_shards, "SHOW TAG VALUES WITH KEY = entity",
                                      {"influxd": 1}, {}), "influxd"),
     "last": (functools.partial(over_shards, "SELECT last(*) FROM /.*/", TWENTIETH, TWENTIETH),

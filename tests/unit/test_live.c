@@ -200,6 +200,32 @@ static void test_series_in_memory_by_index(void **state)
     tsm_engine_close(e);
 }
 
+/* The first read copies both projected fields, so a later write shows in neither. */
+static void test_projected_fields_are_one_snapshot(void **state)
+{
+    (void)state;
+    struct tsm_engine *e = open_live();
+    const struct tsm_measurement *m;
+    struct tsm_shard *s;
+    struct tsm_choice *c;
+    struct tsm_err err;
+    struct tsm_buf out = {0};
+    create_database(e, "db");
+    put(e, "db", "m c=1,b=2,a=3 " AT(1));
+    must(tsm_engine_read_series(e, TSM_STR("db"), RP, 1, NULL, &s, &err), &err);
+    must(tsm_measurement_find(s, TSM_STR("m"), &m, &err), &err);
+    must(tsm_choose_series(s, m, &(struct tsm_wanted){.kind = TSM_WANT_ALL}, &c, &err), &err);
+    tsm_choice_project(c, (uint32_t[]){0, 2}, 2);
+    print_keys(&c->shard, 1, 2, &out);
+    put(e, "db", "m c=4,b=5,a=6 " AT(2));
+    print_keys(&c->shard, 0, 1, &out);
+    assert_string_equal(tsm_buf_cstr(&out), "m c 1 1\nm a 1 3\n");
+    tsm_buf_release(&out);
+    tsm_choice_free(c);
+    tsm_engine_release_shard(e, s);
+    tsm_engine_close(e);
+}
+
 static void test_many_databases(void **state)
 {
     (void)state;
@@ -769,6 +795,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_reads_memory_and_files, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_series_by_index, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_series_in_memory_by_index, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_projected_fields_are_one_snapshot, make_temp,
+                                        remove_temp),
         cmocka_unit_test_setup_teardown(test_many_databases, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_meta_is_shared, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_refused_change, make_temp, remove_temp),

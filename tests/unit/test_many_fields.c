@@ -1,4 +1,4 @@
-/* tests/unit/test_many_fields.c: sparse rows, and meter functions of all fields. */
+/* tests/unit/test_many_fields.c: sparse rows, projection, and meter functions of all fields. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,6 +12,7 @@
 #include "query/exec/exec.h"
 #include "query/exec/series/series_field.h"
 #include "query_cases.h"
+#include "strategies.h"
 
 enum { WIDTH = 80, HOSTS = 4, STEPS = 400, MUCH = 256 << 20, LITTLE = 150 << 10 };
 
@@ -19,6 +20,8 @@ static struct tsm_engine *engine;
 static struct tsm_err err;
 static struct tsm_buf stored; /* by INTO, in its order */
 static long long most_bytes;  /* that the last query has held */
+static unsigned disabled;     /* the optimizations that queries must not use */
+static atomic_uint used;
 
 static long long time_at(int step)
 {
@@ -78,6 +81,8 @@ static struct tsm_buf ask(const char *query, size_t memory)
                                   .database = DB,
                                   .now = time_at(STEPS),
                                   .jobs = 1,
+                                  .disabled = disabled,
+                                  .used = &used,
                                   .memory = memory};
     struct tsm_account account;
     stored = (struct tsm_buf){0};
@@ -163,6 +168,58 @@ static void compare_meters(void)
     }
 }
 
+static void expect_same_without_projection(const char *query)
+{
+    struct tsm_buf got = ask(query, MUCH);
+    disabled = USE(FIELD_PROJECTION);
+    struct tsm_buf due = ask(query, MUCH);
+    disabled = 0;
+    if (!tsm_str_eq(tsm_buf_view(&got), tsm_buf_view(&due)))
+        fail_msg("%s differs without field_projection", query);
+    tsm_buf_release(&got);
+    tsm_buf_release(&due);
+}
+
+static void compare_projections(void)
+{
+    static const char *const queries[] = {
+        "SELECT f03, f01, host FROM m",
+        "SELECT /f[0-4]/ FROM m WHERE f78 > 2 OR host = '2'",
+        "SELECT f06::integer, f06::float, f00::float FROM m GROUP BY host",
+        "SELECT f01 FROM m WHERE f00 != '1' ORDER BY time DESC LIMIT 7",
+        "SELECT f01, f02 FROM m ORDER BY f01 LIMIT 3",
+        "SELECT last(f04), first(f77), count(absent) FROM m GROUP BY *",
+        "SELECT max(f03), f00 FROM m GROUP BY host SLIMIT 2 SOFFSET 1",
+        "SELECT mean(f06) FROM m WHERE time > now() - 5d GROUP BY time(1d), * fill(carry)",
+        "SELECT increase(f06) FROM m WHERE time > now() - 5d GROUP BY time(1d)",
+        "SELECT sum(x) FROM (SELECT f01 + f03 AS x FROM m)",
+        "SELECT * FROM (SELECT f01 FROM m), (SELECT f02 FROM m WHERE f03 > 1)"};
+    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++)
+        expect_same_without_projection(queries[i]);
+}
+
+/* Series lack fields or have them in another order, h is also a field, and some keys have the field
+ * separator twice. The second round has the same keys in a file and in memory. */
+static void projection_keeps_uneven_series(void **state)
+{
+    static const char *const queries[] = {
+        "SELECT a FROM u GROUP BY *", "SELECT h::field, h::tag, b FROM u",
+        "SELECT a FROM u WHERE h::field = 7", "SELECT /#/, b FROM u GROUP BY *",
+        "SELECT count(b) FROM u GROUP BY h fill(9) SLIMIT 3 SOFFSET 1"};
+    (void)state;
+    for (int round = 0; round < 2; round++) {
+        put(engine, "db",
+            "u,h=1 a=1,b=2,c=3\nu,h=1,i=1 c=4\nu,h=2 c=5\nu,h=3 b=6,h=7,a=8\n"
+            "u,h=4 a=9,a#!~#x=10,b=11\nu,h=4#!~#y a=12\n");
+        for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+            used = 0;
+            expect_same_without_projection(queries[i]);
+            assert_true(used & USE(FIELD_PROJECTION));
+        }
+        flush();
+    }
+}
+
 static bool is_any(void *ctx, struct tsm_str series)
 {
     (void)ctx, (void)series;
@@ -183,6 +240,7 @@ static void answers_are_those_of_the_plain_way(void **state)
             write_steps(50 * round, STEPS - 50 * round);
         compare_rows();
         compare_meters();
+        compare_projections();
     }
 }
 
@@ -194,6 +252,24 @@ static struct tsm_buf signals(int fields, int values)
     for (int i = 0; i < fields * values; i++)
         tsm_buf_printf(&text, "w,host=a s%d=%di %lld\n", i % fields, i, time_at(0) + i);
     return text;
+}
+
+static void one_field_holds_no_copies_of_the_others(void **state)
+{
+    long long bytes[2];
+    (void)state;
+    for (int wide = 0; wide < 2; wide++) {
+        struct tsm_buf text = {0};
+        for (int host = 0; host < 2000; host++)
+            for (int f = 0; f < (wide ? 35 : 2); f++)
+                tsm_buf_printf(&text, "m%d,host=%d f%d=1\n", wide, host, f);
+        put_text(&text);
+        text = ask(wide ? "SELECT sum(f1) FROM m1" : "SELECT sum(f1) FROM m0", MUCH);
+        assert_non_null(strstr(tsm_buf_cstr(&text), ",2000]"));
+        tsm_buf_release(&text);
+        bytes[wide] = most_bytes;
+    }
+    assert_in_range(bytes[1], 1, bytes[0] * 3 / 2);
 }
 
 /* As columns, these rows have 72 MB. */
@@ -342,6 +418,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(answers_are_those_of_the_plain_way),
+        TEST(projection_keeps_uneven_series),
+        TEST(one_field_holds_no_copies_of_the_others),
         TEST(into_holds_only_the_values_of_sparse_rows),
         TEST(into_visits_a_few_fields_for_each_sparse_row),
         TEST(meters_hold_the_same_for_each_field),

@@ -183,6 +183,7 @@ static const struct {
     [TSM_USE_TOP_N_ROWS] = {"top_n_rows", sorts_by_field},
     [TSM_USE_SPARSE_ROWS] = {"sparse_rows", only_appends_rows},
     [TSM_USE_STORE_PUSHDOWN] = {"store_pushdown", can_read_in_parts},
+    [TSM_USE_FIELD_PROJECTION] = {"field_projection", NULL},
     [TSM_USE_BLOCK_AGGREGATION] = {"block_aggregation", NULL},
     [TSM_USE_BUFFERED_AGGREGATION] = {"buffered_aggregation", NULL},
     [TSM_USE_ROW_AGGREGATION] = {"row_aggregation", NULL},

@@ -25,6 +25,7 @@ enum tsm_strategy {
     TSM_USE_TOP_N_ROWS,
     TSM_USE_SPARSE_ROWS,
     TSM_USE_STORE_PUSHDOWN,
+    TSM_USE_FIELD_PROJECTION,
     /* The general paths follow. They have no fallback, so they cannot be disabled. */
     TSM_USE_BLOCK_AGGREGATION,
     TSM_USE_BUFFERED_AGGREGATION,

@@ -138,6 +138,8 @@ struct tsm_plan {
     unsigned rounds;                   /* for tsm_control_round() */
     /* While a pass runs that may give up, it may read this multiple of max-select-point. */
     size_t speculative;
+    /* tsm_plan_series() may drop, and has dropped, the keys of fields that are not read. */
+    bool may_project, projected;
     bool pruned; /* tsm_plan_series() has skipped a shard */
     /* a source is a regular expression: then influxd merges once more */
     bool regex_source;

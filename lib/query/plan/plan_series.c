@@ -314,6 +314,36 @@ static int select_living(struct listing *l, struct tsm_unit *u, struct set_list 
     return select_series(l, u, TSM_ALWAYS, sets);
 }
 
+/* Drops the keys that the plan does not read, so that their columns are not copied from memory. A
+ * series without any of the plan's fields keeps its first key, which holds its name. Plans that
+ * share their copies keep all keys, as they must see the same rows. */
+static void project_fields(const struct listing *l, struct tsm_unit *u)
+{
+    size_t nf = l->p->nfields, cap = 0;
+    if (!l->p->may_project || !u->nseries || u->cached || !u->choice->viewed || nf >= u->nfields)
+        return;
+    uint32_t *kept = NULL, n = 0;
+    for (size_t i = 0; i < u->nseries; i++) {
+        uint32_t first = n;
+        TSM_GROW(kept, n + nf + 1, cap);
+        for (size_t f = 0; f < nf; f++) {
+            uint32_t *key = &u->keys[i * nf + l->fields[f].index];
+            if (*key == TSM_NO_KEY)
+                continue;
+            if (n == first || kept[n - 1] != *key) /* a field may be read as two types */
+                kept[n++] = *key;
+            *key = n - 1;
+        }
+        if (n == first)
+            kept[n++] = u->series[i].first;
+        u->series[i].first = first;
+        u->series[i].nkeys = n - first;
+    }
+    tsm_choice_project(u->choice, kept, n);
+    l->p->projected = true;
+    tsm_free(kept);
+}
+
 enum { PREFIX = 20 };
 
 struct ordered_set {
@@ -453,6 +483,7 @@ static int list_unit(void *listing, struct tsm_unit *u)
     int code = select_living(l, u, &sets);
     tsm_name_set_release(&sets.keys);
     if (!code) {
+        project_fields(l, u);
         struct ordered_set *order = tsm_realloc_array(NULL, sets.n + 1, sizeof *order);
         size_t n = sets.n;
         bool sorted = true;

@@ -179,7 +179,10 @@ void tsm_memtable_unhold(struct tsm_memtable *m, unsigned epoch);
 /* The series of that key, or NULL. Its columns have all its values now. */
 const struct tsm_mem_series *tsm_memtable_find(struct tsm_memtable *m, struct tsm_str series_key,
                                                uint64_t hash);
-/* Its columns in a shard; ncolumns 0: none. */
+/* Prefetches the series with these n hashes, and one column of each, for tsm_memtable_find(). */
+void tsm_memtable_prefetch(const struct tsm_memtable *m, const uint64_t *hashes, size_t n,
+                           uint32_t column);
+/* The columns of a series in a shard; ncolumns 0: none. */
 struct tsm_slice tsm_memtable_slice(const struct tsm_mem_series *s, uint32_t shard);
 /* The columns that the series had in the shard when the next column was to get this number. NULL:
  * nothing was kept, and the series has the same columns now (tsm_memtable_slice()). Either way it

@@ -3,6 +3,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "store/read/measurement_impl.h"
 #include "store/read/shard_cache.h"
 #include "base/banned.h"
@@ -275,4 +276,42 @@ int tsm_choose_series_in(const struct tsm_shard *s, const struct tsm_measurement
     }
     *out = c;
     return rc;
+}
+
+/* ---- projection ------------------------------------------------------------------------------ */
+
+void tsm_choice_project(struct tsm_choice *c, const uint32_t *keys, size_t n)
+{
+    TSM_ASSERT(c->viewed);
+    const struct tsm_shard all = c->shard;
+    struct tsm_shard *s = &c->shard;
+    struct tsm_place single;
+    size_t nplaces = 0, nextras = 0, count;
+    s->views = tsm_live_views_new(n);
+    s->views->eager = true;
+    struct tsm_arena *a = &s->views->arena;
+    s->first = tsm_arena_alloc(a, (n + 1) * sizeof *s->first);
+    s->first[0] = 0;
+    for (size_t i = 0; i < n; i++) {
+        tsm_shard_places(&all, keys[i], &single, &count);
+        s->first[i + 1] = s->first[i] + (uint32_t)count;
+    }
+    s->places = tsm_arena_alloc(a, s->first[n] * sizeof *s->places);
+    for (size_t i = 0; i < n; i++)
+        for (const struct tsm_place *p = tsm_shard_places(&all, keys[i], &single, &count); count--;
+             p++) {
+            s->places[nplaces++] = *p;
+            nextras += p->file == s->nfiles;
+        }
+    /* The keys that only memory has are copied, too, so that readers find them side by side. */
+    struct tsm_extra_key *extra = tsm_arena_alloc(a, nextras * sizeof *extra);
+    s->extras = extra;
+    for (struct tsm_place *p = s->places; p < s->places + nplaces; p++)
+        if (p->file == s->nfiles) {
+            *extra = all.extras[p->position];
+            p->position = (uint32_t)(extra++ - s->extras);
+        }
+    s->nkeys = n;
+    c->nseries = 0;
+    tsm_live_views_free(all.views);
 }

@@ -11,6 +11,8 @@
 enum {
     MOST_AHEAD = 32, /* series that are copied in one turn */
     PAGE = 256,      /* keys */
+    BURST = 16,      /* keys whose values are prefetched together */
+    LINE = 64,       /* bytes of a cache line */
 };
 
 struct tsm_view_page {
@@ -117,13 +119,25 @@ static const struct tsm_column *copy(struct tsm_live_views *v, const struct tsm_
 
 /* found: per key of k and table. */
 static void copy_column(struct tsm_live *l, const struct tsm_shard *s, const struct keys *k,
-                        size_t table, const struct tsm_column *c, const struct tsm_column **found)
+                        size_t key, size_t table, const struct tsm_column *c,
+                        const struct tsm_column **found)
 {
-    if (tsm_column_is_empty(c))
-        return;
-    size_t key = find_key(s, k, c->field->name);
-    if (key < k->to && tsm_shard_key_type(s, key) == c->field->type)
+    if (key < k->to && c->number < l->tables[table].limit && !tsm_column_is_empty(c) &&
+        tsm_shard_key_type(s, key) == c->field->type)
         found[(key - k->from) * l->ntables + table] = copy(s->views, c);
+}
+
+/* Neighbouring series mostly have their columns in the same order. Returns whether each key's
+ * column is where it was in the last series, so that no other column needs to be read. */
+static bool are_guesses_right(const struct tsm_shard *s, const struct keys *k,
+                              struct tsm_slice slice)
+{
+    const uint32_t *guess = s->views->guesses;
+    bool right = k->to - k->from <= TSM_LIVE_GUESSES;
+    for (size_t key = k->from; key < k->to && right; key++, guess++)
+        right = *guess < slice.ncolumns &&
+                tsm_str_eq(slice.columns[*guess].field->name, key_field(s, key, k));
+    return right;
 }
 
 /* The caller holds the fair lock. */
@@ -136,17 +150,20 @@ static void copy_series(struct tsm_live *l, const struct tsm_shard *s, const str
         if (!series)
             continue;
         const struct tsm_slice_before *before = tsm_memtable_before(series, l->shard, t->limit);
-        for (uint32_t c = 0; before && c < before->ncolumns; c++)
-            if (before->columns[c].column.number < t->limit)
-                copy_column(l, s, k, i, &before->columns[c].column, found);
-        if (before)
-            continue;
         struct tsm_slice slice = tsm_memtable_slice(series, l->shard);
-        bool later = false;
-        for (uint32_t c = 0; c < slice.ncolumns; c++)
-            later |= slice.columns[c].number >= t->limit;
-        for (uint32_t c = 0; c < slice.ncolumns && !later; c++)
-            copy_column(l, s, k, i, &slice.columns[c], found);
+        uint32_t *guesses = s->views->guesses;
+        if (!before && are_guesses_right(s, k, slice)) {
+            for (size_t key = k->from; key < k->to; key++)
+                copy_column(l, s, k, key, i, &slice.columns[guesses[key - k->from]], found);
+            continue;
+        }
+        for (uint32_t at = 0; at < (before ? before->ncolumns : slice.ncolumns); at++) {
+            const struct tsm_column *c = before ? &before->columns[at].column : &slice.columns[at];
+            size_t key = find_key(s, k, c->field->name);
+            if (key < k->to && key - k->from < TSM_LIVE_GUESSES)
+                guesses[key - k->from] = at;
+            copy_column(l, s, k, key, i, c, found);
+        }
     }
 }
 
@@ -179,11 +196,17 @@ static struct keys make_keys(struct tsm_str series, size_t from, size_t to)
     return (struct keys){series, tsm_hash(series), from, to, {0}};
 }
 
+/* Returns NULL if a file has key i, or if there is no such key. */
+static const struct tsm_extra_key *extra_key(const struct tsm_shard *s, size_t i)
+{
+    const struct tsm_place *p = s->places && i < s->nkeys ? &s->places[s->first[i]] : NULL;
+    return p && p->file == s->nfiles ? &s->extras[p->position] : NULL;
+}
+
 static bool is_of_series(const struct tsm_shard *s, size_t i, struct tsm_str series,
                          struct tsm_key_room *room)
 {
-    const struct tsm_place *p = s->places ? &s->places[s->first[i]] : NULL;
-    const struct tsm_extra_key *x = p && p->file == s->nfiles ? &s->extras[p->position] : NULL;
+    const struct tsm_extra_key *x = extra_key(s, i);
     if (x && !memchr(x->field->name.p, TSM_FIELD_SEPARATOR.p[0], x->field->name.n))
         return tsm_str_eq(x->series, series); /* its text need not be put together */
     struct tsm_str key = tsm_shard_key_in(s, i, room);
@@ -208,11 +231,16 @@ static void copy_all(struct tsm_live *l, const struct tsm_shard *s, const struct
                      size_t n)
 {
     size_t total = 0;
-    for (size_t i = 0; i < n; i++)
+    uint64_t hashes[MOST_AHEAD];
+    for (size_t i = 0; i < n; i++) {
         total += keys[i].to - keys[i].from;
+        hashes[i] = keys[i].hash;
+    }
     const struct tsm_column **found = tsm_calloc(total * l->ntables, sizeof *found), **at = found;
     tsm_turn_lock(&s->views->mutex);
     tsm_turn_take(l->turn);
+    for (size_t i = 0; i < l->ntables && n > 1; i++)
+        tsm_memtable_prefetch(l->tables[i].memtable, hashes, n, s->views->guesses[0]);
     for (size_t i = 0; i < n; i++) {
         copy_series(l, s, &keys[i], at);
         at += (keys[i].to - keys[i].from) * l->ntables;
@@ -261,9 +289,14 @@ static void copy_around(struct tsm_live *l, const struct tsm_shard *s, size_t ke
         return;
     }
     size_t ahead = key == v->next && v->ahead ? 2 * v->ahead : 1;
-    v->ahead = ahead = ahead < MOST_AHEAD ? ahead : MOST_AHEAD;
+    v->ahead = ahead = ahead < MOST_AHEAD && !v->eager ? ahead : MOST_AHEAD;
     keys[n++] = find_series(s, key, at, &room);
     size_t next = keys->to;
+    for (size_t i = 1; i < ahead; i++) {
+        const struct tsm_extra_key *x = extra_key(s, key + i * (keys->to - keys->from));
+        for (size_t byte = 0; x && byte < x->series.n + LINE; byte += LINE)
+            __builtin_prefetch(x->series.p + (byte < x->series.n ? byte : x->series.n));
+    }
     while (n < ahead && next < s->nkeys) {
         k = tsm_shard_key_in(s, next, &room);
         at = find_separator(k, 0);
@@ -294,6 +327,18 @@ const struct tsm_key_view *tsm_live_view(const struct tsm_shard *s, size_t key)
         return v;
     copy_around(s->live, s, key);
     return view_of(all, key);
+}
+
+/* A single prefetch stalls on its TLB miss, whereas those of a burst overlap. */
+void tsm_live_warm(const struct tsm_shard *s, size_t key)
+{
+    if (!s->views->eager || key % BURST)
+        return;
+    for (size_t k = key; k < key + BURST && k < s->nkeys; k++) {
+        const struct tsm_key_view *v = view_of(s->views, k);
+        for (size_t i = 0; v && i < v->n; i++)
+            __builtin_prefetch(v->columns[i]->tail);
+    }
 }
 
 bool tsm_live_is_empty(const struct tsm_shard *s)

@@ -3,8 +3,9 @@
  * it.
  *
  * tsm_engine_read_shard() opens a shard together with its memtables. The first time somebody reads
- * a key of a series, all columns of the series are copied, without their values. So a row is
- * visible as a whole or not at all.
+ * a key of a series, the columns of all its keys are copied, without their values. So a row is
+ * visible as a whole or not at all. A query first drops the keys of the fields that it does not
+ * read, with tsm_choice_project().
  *
  * Writes made between opening the shard and first reading the series are visible. One exception: a
  * write that adds a new field to the series hides itself and all later ones.
@@ -44,15 +45,19 @@ struct tsm_live_table {
     uint32_t limit; /* columns with this number or a larger one are newer than the reader */
 };
 
+enum { TSM_LIVE_GUESSES = 32 };
+
 /* What has been copied for the keys of a shard, by their numbers. */
 struct tsm_live_views {
     pthread_mutex_t mutex; /* for the members below */
     struct tsm_arena arena;
     /* The views by key, in pages that are made when they are needed: most queries read few keys. */
     _Atomic(struct tsm_view_page *) *pages;
+    uint32_t guesses[TSM_LIVE_GUESSES]; /* the columns that the last series' first keys had */
     /* Hints, which need no mutex: */
     atomic_size_t next;  /* the key after the last one that was copied */
     atomic_size_t ahead; /* number of series to copy together with the next one */
+    bool eager;          /* all keys are likely to be read, so many series are copied at a time */
 };
 
 struct tsm_live_views *tsm_live_views_new(size_t nkeys);
@@ -82,5 +87,7 @@ int tsm_live_check(const struct tsm_shard *s, struct tsm_err *err);
 
 /* Any thread. The result is valid as long as the shard. */
 const struct tsm_key_view *tsm_live_view(const struct tsm_shard *s, size_t key);
+/* Tells that a key is being scanned, so that the values of the next keys may be prefetched. */
+void tsm_live_warm(const struct tsm_shard *s, size_t key);
 
 #endif

@@ -552,6 +552,8 @@ static void start(struct tsm_scan *sc, const struct tsm_shard *s, size_t key, in
     sc->ahead.next = sc->expected;
     sc->expected = (struct tsm_expected){0};
     const struct tsm_key_view *v = s->live && tmin <= tmax ? tsm_live_view(s, key) : NULL;
+    if (v)
+        tsm_live_warm(s, key);
     size_t want = n + (v ? 2 * v->n : 0), used = 0;
     if (want > sc->capcursors) {
         size_t cap = want > 2 * sc->capcursors ? want : 2 * sc->capcursors;

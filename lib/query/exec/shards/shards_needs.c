@@ -119,9 +119,11 @@ int tsm_shards_list_needed(struct tsm_run *r, struct tsm_err *err)
     if (tsm_needs_only_ends(r))
         find_ends(r, &k.needs);
     r->plan->needs = tsm_strategy_allows(r, TSM_USE_SHARD_PRUNING) ? &k.needs : NULL;
+    r->plan->may_project = tsm_strategy_allows(r, TSM_USE_FIELD_PROJECTION);
     int code = tsm_plan_series(r->plan, r->shape->condition, r->slimit, r->soffset, err);
     r->plan->needs = NULL;
     tsm_strategy_note(r, TSM_USE_SHARD_PRUNING, r->plan->pruned);
+    tsm_strategy_note(r, TSM_USE_FIELD_PROJECTION, r->plan->projected);
     tsm_row_reader_free(k.reader);
     tsm_scan_free(k.scan);
     return code;
