@@ -262,7 +262,7 @@ $(BUILD)/torture/%.so: tests/torture/%.c | $(READY)
 # Without the library, which generate does not need and load must not: it stands for other people's clients.
 $(BUILD)/bench/load: LDLIBS = -lcurl
 $(BUILD)/bench/generate $(BUILD)/bench/aging: LDLIBS = -lm
-$(addprefix $(BUILD)/bench/,codec series_index decode_merge live beside shard): $(LIB)
+$(addprefix $(BUILD)/bench/,codec series_index decode_merge beside shard): $(LIB)
 $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o
 	@mkdir -p $(@D)
 	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)

@@ -59,7 +59,7 @@ void tsm_edit_saved_close(struct tsm_edit_saved *s);
 /* Rewrites the saved file's first line with the edit's phase and progress, and fsyncs the file. */
 int tsm_edit_saved_sync(struct tsm_edit_saved *s, struct tsm_err *err);
 
-/* Appends name=value to `out`, the query string that records an edit's command in its saved file. */
+/* Appends name=value to `out`, the query string that records the command in a saved file. */
 void tsm_edit_saved_put(struct tsm_buf *out, const char *name, struct tsm_str value);
 /* Returns a parameter of the saved request, or NULL. */
 const char *tsm_edit_saved_get(struct tsm_edit_saved *s, const char *name);
