@@ -238,7 +238,7 @@ enum tsm_offer_rank {
     TSM_OFFER_LOST,     /* The inventory was lost or rolled back, so it may lack files. */
     TSM_OFFER_UNLISTED, /* The shard's folder has files that the inventory does not list. */
     TSM_OFFER_LOSSY,    /* An operator has accepted a loss of points. */
-    TSM_OFFER_UNSURE,   /* The files are intact, but were damaged while writes were applied. */
+    TSM_OFFER_UNSURE,   /* The files may differ from other members', as after damage. */
     TSM_OFFER_SURE,
 };
 

@@ -225,8 +225,8 @@ int tsm_inventory_sync(const struct tsm_inventory *v, bool is_new, struct tsm_er
  * interrupted edits and, on a node without peers, the changes of other programs. */
 int tsm_inventory_lock(const struct tsm_fs *fs, const char *folder, const char *holder,
                        unsigned milliseconds, struct tsm_lock *lock, struct tsm_err *err);
-/* Records interrupted edits and external changes, taking delete.lock only if needed, and creates a
- * missing inventory. warn(), which may be NULL, is called once for each vanished file. */
+/* Records interrupted and external changes of a shard's files, and creates a missing inventory.
+ * May take delete.lock in the name of `holder`. Calls warn(), if given, for each vanished file. */
 int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const char *holder,
                           void (*warn)(void *ctx, const char *message), void *ctx,
                           struct tsm_err *err);
