@@ -51,9 +51,10 @@ struct tsm_parcel {
     uint64_t points;
     uint64_t *series; /* hashes (write_order.h); parcels that share one keep their order */
     size_t nseries;
+    uint64_t write; /* identifies the write of which it is a piece */
     struct tsm_parcel_terms terms;
     const struct tsm_answer_form *form; /* of a statement, while its client waits; or NULL */
-    uint32_t *places; /* with an id: of each point in the client's write, from 1 */
+    uint32_t *places; /* with `series`: of each point in the client's write, from 1 */
 };
 
 /* The database of a parcel for a group has these parts, with zero bytes between them. */

@@ -16,6 +16,7 @@
 #include "base/job.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "format/line.h"
 #include "base/banned.h"
 
 enum {
@@ -92,9 +93,12 @@ static void land(struct tsm_queue *q, const struct list *l)
     for (struct item *i = l->first; i; i = i->next) {
         for (size_t k = 0; i->flies && k < i->parcel->nseries; k++)
             tsm_in_flight_remove(&q->flying, i->parcel->series[k]);
-        landed |= i->flies;
-        i->flies = false;
+        if (i->rerouted)
+            tsm_in_flight_remove(&q->flying, i->parcel->write);
+        landed |= i->flies || i->rerouted;
+        i->flies = i->rerouted = false;
     }
+    put_back(&q->direct, &q->parked);
     if (landed && q->direct.first) /* it may have waited for these */
         pthread_cond_signal(&q->to_send);
 }
@@ -188,6 +192,10 @@ static bool divide(struct tsm_queue *q, struct load *l, struct tsm_delivery *d,
     struct tsm_err err = {0};
     pthread_mutex_lock(&q->mutex);
     land(q, l->batch); /* points that move back must not wait for themselves */
+    for (struct item *i = l->batch->first; i; i = i->next) {
+        i->rerouted = true;
+        tsm_in_flight_add(&q->flying, i->parcel->write);
+    }
     pthread_mutex_unlock(&q->mutex);
     int rc = q->opt.moved(q->opt.ctx, q->opt.target, l->parcel, l->content, &stay, &l->rejected,
                           &l->cause, &err);
@@ -307,11 +315,19 @@ static struct item *pop_late(struct tsm_queue *q)
     return i;
 }
 
+/* While a piece of a write is rerouted, its other pieces wait aside, so they block no other write.
+ * A retry under the proxy's own id has had its turn already. The caller holds the mutex. */
+static bool awaits_rerouting(const struct tsm_queue *q, const struct item *i)
+{
+    return i->id.sender == i->parcel->terms.id.sender &&
+           tsm_in_flight_has(&q->flying, i->parcel->write);
+}
+
 /* Whether the first parcel in memory may leave. The caller holds the mutex. */
 static bool may_send(struct tsm_queue *q)
 {
     struct tsm_backlog_state s;
-    if (!q->direct.first)
+    if (!q->direct.first || awaits_rerouting(q, q->direct.first))
         return false;
     tsm_backlog_state(q->backlog, &s);
     return s.done >= q->direct.first->after && !is_flying(q, q->direct.first->parcel);
@@ -343,11 +359,26 @@ static struct list take_batch(struct tsm_queue *q)
     return batch;
 }
 
+/* Counts either the expired or the other rejected points in [from, to), and notes the first. */
+static bool find_rejected(const struct tsm_delivery *d, uint64_t from, uint64_t to, bool expired,
+                          struct tsm_delivered *out)
+{
+    for (size_t i = 0; i < d->nlist; i++)
+        if (d->list[i].point >= from && d->list[i].point < to &&
+            tsm_str_eq(d->list[i].cause, TSM_STR(TSM_EXPIRED)) == expired && !out->rejected++) {
+            out->message = d->list[i].cause;
+            out->first_rejected = d->list[i].point - from;
+        }
+    return out->rejected;
+}
+
 static void tell(struct tsm_queue *q, struct list *batch, enum tsm_delivery_end end,
                  const struct tsm_delivery *d)
 {
     TSM_ASSERT(end != TSM_DELIVERY_FAILED && end != TSM_DELIVERY_MOVED);
     tsm_target_end_id(q->opt.target, &batch->first->id);
+    struct tsm_delivered listed = {0};
+    find_rejected(d, 1, UINT64_MAX, false, &listed);
     struct tsm_delivered result = {
         /* In a cluster the name may exist again: the metadata group is asked for the next try. */
         .code = end != TSM_DELIVERY_MISSING ? TSM_OK
@@ -359,6 +390,7 @@ static void tell(struct tsm_queue *q, struct list *batch, enum tsm_delivery_end 
         .answer = tsm_buf_view(&d->body),
         .list = d->list,
         .nlist = d->nlist,
+        .first_rejected = listed.first_rejected,
         .withheld = d->withheld,
     };
     finish(q, batch, &result);
@@ -373,9 +405,9 @@ static void tell_each(struct tsm_queue *q, struct list *batch, const struct tsm_
         struct tsm_delivered result = {.code = TSM_OK, .head = d->answer.head};
         append(&one, pop(batch));
         end = next + one.first->parcel->points;
-        for (size_t i = 0; i < d->nlist; i++)
-            if (d->list[i].point >= next && d->list[i].point < end && !result.rejected++)
-                result.message = d->list[i].cause;
+        if (!find_rejected(d, next, end, false, &result) &&
+            find_rejected(d, next, end, true, &result))
+            result.head.reason = TSM_REASON_EXPIRED;
         finish(q, &one, &result);
     }
 }
@@ -519,6 +551,8 @@ static void *send_main(void *queue)
     struct tsm_buf joined = {0};
     pthread_mutex_lock(&q->mutex);
     while (!q->closing) {
+        while (q->direct.first && awaits_rerouting(q, q->direct.first))
+            append(&q->parked, pop(&q->direct));
         struct list late = take_late(q), batch = {0};
         if (may_send(q))
             batch = take_batch(q);

@@ -32,7 +32,8 @@ struct tsm_delivered {
     struct tsm_str answer;           /* to a statement: JSON */
     const struct tsm_rejected *list; /* the rejected points; nlist 0: not known */
     size_t nlist;
-    bool withheld; /* as in struct tsm_delivery */
+    uint64_t first_rejected; /* the index of that point in the parcel; 0 if it is not known */
+    bool withheld;           /* as in struct tsm_delivery */
 };
 typedef void tsm_delivered_fn(void *ctx, const struct tsm_delivered *d);
 

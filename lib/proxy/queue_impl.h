@@ -25,6 +25,7 @@ struct item {
     uint64_t after; /* sequence in the backlog that leaves before it */
     int64_t until;  /* monotonic */
     bool flies;     /* its series are counted in `flying` */
+    bool rerouted;  /* its write is counted there instead */
     /* Of the request with which it was sent; sender 0: it was not, or the target knows no ids.
      * Those with the same one are behind each other, and stay together. */
     struct tsm_write_id id;
@@ -48,6 +49,7 @@ struct tsm_queue {
     pthread_mutex_t mutex; /* for all below */
     pthread_cond_t to_send, to_keep;
     struct list direct, keep;
+    struct list parked; /* taken from the front of `direct`: see awaits_rerouting() */
     struct tsm_in_flight flying;
     bool asked;       /* somebody wants to know whether the target is there */
     bool looking;     /* a thread looks */

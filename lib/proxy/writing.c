@@ -40,7 +40,9 @@ struct tsm_writing {
     bool parts; /* each has other points */
     int code;   /* of the first failure */
     uint64_t rejected;
+    uint64_t expired; /* of those; as at a node, they are reported only if there are no others */
     struct tsm_buf message, cause;
+    uint32_t cause_place;     /* of its point in the write: the earliest one is named */
     struct tsm_response head; /* that came with the cause */
     struct tsm_name_set lost; /* measurements whose points were not stored, in the arena */
     struct tsm_arena names;
@@ -131,11 +133,11 @@ static void finish_write(struct tsm_writing *w)
     }
     r.message = tsm_buf_cstr(&w->message);
     if (r.code == TSM_OK && w->rejected) {
-        r.rejected = w->rejected;
+        r.rejected = w->rejected > w->expired ? w->rejected - w->expired : w->expired;
         r.first_cause = tsm_buf_cstr(&w->cause);
         r.expired = w->head.reason == TSM_REASON_EXPIRED;
     }
-    if (w->nlist && w->nlist == r.rejected) {
+    if (w->nlist && r.rejected && w->nlist == w->rejected) {
         tsm_rejected_sort(w->list, w->nlist);
         r.list = w->list;
         r.nlist = w->nlist;
@@ -191,9 +193,17 @@ static void delivered(void *ctx, const struct tsm_delivered *d)
         w->fewest = !w->stored || d->rejected < w->fewest ? d->rejected : w->fewest;
         w->stored++;
     }
-    if (d->parcel->places)
+    const struct tsm_parcel *p = d->parcel;
+    uint32_t place = p->places && d->first_rejected < p->points ? p->places[d->first_rejected] : 0;
+    if (w->parts && d->head.reason == TSM_REASON_EXPIRED) {
+        w->expired += d->rejected;
+        place = UINT32_MAX;
+    }
+    if (p->places && p->terms.id.sender)
         note_rejected(w, d);
-    if (d->rejected && !w->cause.len) {
+    if (d->rejected && (!w->cause.len || place < w->cause_place)) {
+        w->cause_place = place;
+        tsm_buf_reset(&w->cause);
         tsm_buf_str(&w->cause, d->message);
         w->head = d->head;
     }
@@ -318,23 +328,18 @@ static uint64_t sender_of_piece(const struct tsm_writing *w, size_t from, size_t
     return XXH3_64bits(text, strlen(text)) | 1;
 }
 
-/* p has the points of a group from `from` on. */
-static void note_places(struct tsm_parcel *p, const uint64_t *groups, uint64_t group, size_t from)
-{
-    p->places = tsm_calloc(p->points + 1, sizeof *p->places);
-    for (size_t i = from, n = 0; n < p->points; i++)
-        if (!groups || groups[i] == group)
-            p->places[n++] = (uint32_t)i + 1;
-}
-
-/* p is as above. There is room for one more hash. */
+/* p has the points of a group from `from` on. There is room for one more hash. */
 static void note_series(const struct tsm_writing *w, struct tsm_parcel *p, const uint64_t *groups,
                         uint64_t group, size_t from)
 {
     p->series = tsm_calloc(p->points + 1, sizeof *p->series);
+    p->places = tsm_calloc(p->points + 1, sizeof *p->places);
+    p->write = (uintptr_t)w;
     for (size_t i = from; p->nseries < p->points; i++)
-        if (!groups || groups[i] == group)
+        if (!groups || groups[i] == group) {
+            p->places[p->nseries] = (uint32_t)i + 1;
             p->series[p->nseries++] = w->hashes[i];
+        }
 }
 
 void tsm_writing_find_rounds(struct tsm_writing *w, const struct tsm_split_fields *fields,
@@ -396,8 +401,6 @@ void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str 
             note_series(w, p, groups, group, first);
         if (direct && w->mixes_types) /* a common hash keeps all pieces in order */
             p->series[p->nseries++] = w->hashes[0];
-        if (p->terms.id.sender)
-            note_places(p, groups, group, first);
         if (p->terms.id.sender && p->points < points->n)
             p->terms.id.sender = sender_of_piece(w, first, from < points->n ? from : 0);
         if (p->points)

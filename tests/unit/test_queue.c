@@ -21,8 +21,8 @@
 
 /* What the group answers to one request after the other. ALL, BAD: it has the points, or all but
  * those with the field `bad`. AGAIN: it has them from before, and one was rejected. AWAY: status
- * 503. */
-enum answer { ALL, BAD, AGAIN, MOVED, AWAY };
+ * 503. SLOW: the test answers later. */
+enum answer { ALL, BAD, AGAIN, MOVED, AWAY, SLOW };
 
 static struct {
     enum answer answers[8];
@@ -36,11 +36,19 @@ static struct {
     atomic_bool refused;
     atomic_bool holds;   /* the first request waits */
     atomic_uint seconds; /* that each request takes */
+    _Atomic(tsm_written_fn *) slow;
+    void *slow_ctx;
 } group;
 
 static bool is_bad(const struct tsm_point *p)
 {
     return memmem(p->text.p, p->text.n, "bad=", 4) != NULL;
+}
+
+static void wait_for_request(size_t n)
+{
+    for (int i = 0; i < 3000 && atomic_load(&group.requests) < n; i++)
+        usleep(10000);
 }
 
 static void take_write(void *ctx, const struct tsm_write_to *to, struct tsm_points *points,
@@ -63,7 +71,12 @@ static void take_write(void *ctx, const struct tsm_write_to *to, struct tsm_poin
     sleep(group.seconds);
     group.numbers[n] = to->id.number;
     group.points[n] = points->n;
-    done(done_ctx, &r);
+    if (answer == SLOW) {
+        group.slow_ctx = done_ctx;
+        atomic_store(&group.slow, done);
+    } else {
+        done(done_ctx, &r);
+    }
     tsm_points_release(points);
     tsm_buf_release(text);
 }
@@ -89,13 +102,14 @@ static struct tsm_parcel *pack(const char *lines)
     return p;
 }
 
-/* Of points in memory. */
+/* Of points in memory. It fails once the third request has arrived. */
 static int divide(void *ctx, struct tsm_target *t, const struct tsm_parcel *p,
                   struct tsm_str content, struct tsm_parcel **stay, uint64_t *rejected,
                   struct tsm_buf *cause, struct tsm_err *err)
 {
     (void)ctx, (void)t, (void)p, (void)content, (void)stay, (void)rejected, (void)cause;
-    return tsm_err_set(err, TSM_EBUSY, "a spool is sifted, not divided");
+    wait_for_request(3);
+    return tsm_err_set(err, TSM_EBUSY, "the other group is away");
 }
 
 /* Once the group has refused it, a batch waits until it is sifted. */
@@ -263,8 +277,7 @@ static void test_who_is_told(void **state)
 
 static void await_requests(size_t n)
 {
-    for (int i = 0; i < 3000 && atomic_load(&group.requests) < n; i++)
-        usleep(10000);
+    wait_for_request(n);
     assert_int_equal(group.requests, n);
 }
 
@@ -284,6 +297,36 @@ static void test_order_of_parcels_that_are_sent_singly(void **state)
     stop();
     assert_true(group.points[2] == 2 && group.points[3] == 2 && group.points[4] == 1);
     assert_int_equal(group.numbers[2], group.numbers[3]);
+}
+
+/* Two joined parcels are rerouted in vain. Meanwhile the second piece of write 2 waits, and write 3
+ * passes it. The retry has both parcels, although write 3 is in flight with the series of one. */
+static void test_order_while_rerouting(void **state)
+{
+    const char *lines[] = {"a v=1 1\n", "b v=1 1\n", "b v=2 1\nb v=2 2\nb v=2 3\n", "b v=3 4\n"};
+    const size_t writes[] = {1, 2, 2, 3}, want[] = {1, 2, 1, 2, 3};
+    uint64_t rejected[5];
+    (void)state;
+    start((enum answer[]){ALL, MOVED, SLOW}, 3, 0);
+    atomic_store(&group.holds, true);
+    send_lines(TSM_WAY_DIRECT, lines[0], &rejected[4]);
+    await_requests(1);
+    for (size_t i = 0; i < 4; i++) {
+        struct tsm_parcel *p = pack(lines[i]);
+        p->write = writes[i];
+        p->terms.all = i == 2; /* so it is not joined */
+        tsm_queue_put(group.queue, TSM_WAY_DIRECT, p, delivered, &rejected[i]);
+        tsm_parcel_unref(p);
+    }
+    atomic_store(&group.holds, false);
+    await_requests(4);
+    while (!atomic_load(&group.slow))
+        usleep(1000);
+    atomic_load (&group.slow)(group.slow_ctx, &(struct tsm_write_result){0});
+    await_requests(5);
+    stop();
+    assert_memory_equal(group.points, want, sizeof want);
+    assert_int_equal(group.numbers[1], group.numbers[3]);
 }
 
 /* The set is rebuilt several times. */
@@ -410,6 +453,7 @@ int main(void)
                                         remove_temp),
         cmocka_unit_test_setup_teardown(test_order_of_parcels_that_are_sent_singly, make_temp,
                                         remove_temp),
+        cmocka_unit_test_setup_teardown(test_order_while_rerouting, make_temp, remove_temp),
         cmocka_unit_test(test_series_in_flight),
         cmocka_unit_test_setup_teardown(test_turns_at_a_slow_group, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_rest_that_comes_again, make_temp, remove_temp),

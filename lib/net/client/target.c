@@ -41,7 +41,7 @@ struct tsm_target {
     atomic_size_t n; /* those below stay in place */
     char *name;
     pthread_mutex_t mutex;
-    size_t last;           /* the member that answered last */
+    size_t last;           /* the member that answered last, without `to_leader` */
     struct member *leader; /* NULL: not known */
     bool seeks;            /* the last response to a request with `to_leader` was a follower's */
     char seen[64];         /* the newest X-Tsm-Index of any answer */
@@ -78,8 +78,9 @@ static int take_client(struct tsm_target *t, size_t member, struct tsm_client **
     return rc;
 }
 
-/* A busy member is passed over, but keeps the connection: TLS handshakes would make it busier. */
-enum outcome { ANSWERED, BUSY, FAILED };
+/* A busy member is passed over, but keeps the connection: TLS handshakes would make it busier.
+ * WRITTEN is the answer to a request with `to_leader`, which draws no other requests there. */
+enum outcome { ANSWERED, WRITTEN, BUSY, FAILED };
 
 static void give_back(struct tsm_target *t, size_t member, struct tsm_client *c, enum outcome how)
 {
@@ -91,7 +92,7 @@ static void give_back(struct tsm_target *t, size_t member, struct tsm_client *c,
         m->idle[m->nidle++] = c;
     if (how == ANSWERED)
         t->last = member;
-    else if (t->last == member)
+    else if (how != WRITTEN && t->last == member)
         t->last = (member + 1) % t->n;
     pthread_mutex_unlock(&t->mutex);
     if (!keep)
@@ -468,7 +469,7 @@ static int ask_member(struct tsm_target *t, size_t member, const struct tsm_clie
         if (r->to_leader)
             note_role(t, member, a->head.role, rc != TSM_OK);
         give_back(t, member, c,
-                  rc == TSM_OK || *anew   ? ANSWERED
+                  rc == TSM_OK || *anew   ? (r->to_leader ? WRITTEN : ANSWERED)
                   : a->head.status == 503 ? BUSY
                                           : FAILED);
     }
