@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/alignment.bats: compactions end blocks at round times, where that costs little. The
 # pool is removed after an eviction, so a query succeeds only if summaries answer it.
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; see s3/store.bash
 bats_require_minimum_version 1.5.0
 load s3/store
 load influxd
@@ -77,7 +78,7 @@ same_means() {
     same_means 'time(1d)'
 }
 
-@test "no rate or kind of values makes a file grow by a tenth" {
+@test "files of various rates and types grow by less than a tenth" {
     for dense in '' 1; do
         for step in 10 30 240; do
             for fields in 'x=%.2f,y=%.9f' 'x=%di,y=%di' 'x=%d,y="state %d"'; do
@@ -87,6 +88,47 @@ same_means() {
             done
         done
     done
+}
+
+@test "a gap in a series does not add a tenth to the blocks of a dense file" {
+    awk -v from="$monday" 'BEGIN {for (t = 0; t < 360000; t += 3) if (t < 72000 || t >= 144000)
+        printf "m x=1,y=true,z=%di %d000000000\n", t, from + t}' |
+        tsm-ingest -q -d before -b db --dense all
+    cp -a before data
+    dense=1 rewrite 1 3
+    [ $(($(blocks data | tr -dc 0-9) * 10)) -lt $(($(blocks before | tr -dc 0-9) * 11)) ]
+    cmp <(stored before) <(stored data)
+}
+
+@test "fields of a fast series still share irregular times after a missing value" {
+    for part in {0..23}; do
+        awk -v from=$((monday + 86100)) -v part="$part" 'BEGIN {srand(part)
+            for (t = part * 600; t < (part + 1) * 600; t++)
+                printf "m x=1%s %d%09d\n", t == 700 ? "" : ",y=2", from + t, rand() * 1e9}' |
+            tsm-ingest -q -d before -b db --dense all
+    done
+    tsm-compact -q -d before --cold 0 --level 2
+    cp -a before data
+    dense=1 rewrite 2 3
+    is_settled
+    lose_blocks
+    same_means 'time(1d)'
+}
+
+@test "a daemon aligns the files that it merges by itself" {
+    week 10 'x=%.4f,y=%di'
+    rm -r data
+    split -n l/3 points part.
+    for part in part.*; do tsm-ingest -q -d data -b db "$part"; done
+    touch -d '5 hours ago' data/data/db/*/*/*.tsm
+    tsm-raftd -d data --bind "127.0.0.1:$http" --compact-interval 100ms 2>log 3>&- &
+    pids+=("$!")
+    wait_until test ! -e data/data/db/autogen/1/000000003-000000001.tsm
+    kill "${pids[-1]}"
+    wait "${pids[-1]}"
+    is_settled
+    lose_blocks
+    same_means 'time(1h)'
 }
 
 @test "influxd reads aligned files" {

@@ -12,6 +12,8 @@ enum {
     GROWTH = 11,        /* a key may grow by one part in so many */
     LEAST_POINTS = 350, /* in a period, on average: shorter blocks slow scans down */
     BLOCK_HEAD = 36,    /* bytes of a TSM block with one float */
+    /* Values a day from which a flush every ten minutes makes blocks that merges do not join. */
+    FAST_POINTS = 24 * 6 * TSM_BLOCK_POINTS / 2,
 };
 
 void tsm_key_extent_add(struct tsm_key_extent *x, const struct tsm_entry *e, size_t points)
@@ -29,9 +31,25 @@ static double periods_of(const struct tsm_key_extent *x, int64_t period)
     return ((double)((uint64_t)x->tmax - (uint64_t)x->tmin) + 1) / (double)period;
 }
 
-bool tsm_key_extent_is_sparse(const struct tsm_key_extent *x)
+bool tsm_alignment_refills(const struct tsm_key_extent *x)
 {
-    return (double)x->points < LEAST_POINTS * periods_of(x, TSM_DAY);
+    double points = (double)x->points / periods_of(x, TSM_DAY);
+    return points >= LEAST_POINTS && points < FAST_POINTS;
+}
+
+/* The fields of a dense series share their times only if their blocks end together. So the values
+ * must not matter, and the number of blocks is bounded instead of the bytes. */
+static bool adds_few_blocks(const struct tsm_key_extent *x, int64_t period)
+{
+    double points = (double)x->points / periods_of(x, period), enough = GROWTH * TSM_BLOCK_POINTS;
+    if ((double)x->points < enough)
+        return false;
+    if (!tsm_alignment_refills(x))
+        return points >= enough;
+    /* In a key with gaps the mean does not tell how full the last block of a period is. So half a
+     * block must be affordable in any case. */
+    return points >= enough / 2 &&
+           ceil(points / TSM_BLOCK_POINTS) * TSM_BLOCK_POINTS <= points + points / GROWTH;
 }
 
 static bool is_affordable(const struct tsm_key_extent *x, enum tsm_type type, bool dense,
@@ -41,11 +59,8 @@ static bool is_affordable(const struct tsm_key_extent *x, enum tsm_type type, bo
     double points = (double)x->points / periods;
     if (points < LEAST_POINTS)
         return false;
-    /* The fields of a dense series share their times only if their blocks end together. So the
-     * values must not matter, and the number of blocks is bounded instead of the bytes. */
     if (dense)
-        return x->points >= (uint64_t)GROWTH * TSM_BLOCK_POINTS &&
-               ceil(points / TSM_BLOCK_POINTS) * TSM_BLOCK_POINTS <= points + points / GROWTH;
+        return adds_few_blocks(x, period);
     /* Each period adds at most one block. Strings would also compress worse. */
     double added = ceil(periods) * (double)(BLOCK_HEAD + tsm_block_overhead(type, false));
     return type != TSM_STRING && added * GROWTH <= (double)x->bytes;

@@ -22,8 +22,10 @@ struct tsm_key_extent {
 
 /* Ignores a block within the times of earlier ones, since it may only overwrite their values. */
 void tsm_key_extent_add(struct tsm_key_extent *x, const struct tsm_entry *e, size_t points);
-/* Whether the key has too few values a day to be aligned in any format. */
-bool tsm_key_extent_is_sparse(const struct tsm_key_extent *x);
+/* Whether the key's dense blocks are filled up again after a cut. A sparse key is never cut. A fast
+ * key keeps its other blocks: if they were refilled, one missing value would shift all that follow,
+ * and the field would no longer share its times with the others. */
+bool tsm_alignment_refills(const struct tsm_key_extent *x);
 /* Returns nanoseconds, or 0 if the key is not to be aligned. dense is the format of the output. */
 int64_t tsm_alignment_period(const struct tsm_key_extent *x, enum tsm_type type, bool dense);
 /* Finds the first multiple of period after t. Returns false if there is none, or period is 0. */

@@ -25,9 +25,9 @@ struct tsm_key_merger {
     struct tsm_piece held; /* file NULL: none */
     size_t held_points;
     bool dense, aligned;
-    bool aligns_key; /* the output is aligned, and the key is not sparse */
-    int64_t period;  /* of the key (store/compact/alignment.h); 0: it has none */
-    bool converts;   /* an input has the key in the other format */
+    bool refills;   /* the key's dense blocks are filled up again */
+    int64_t period; /* of the key (store/compact/alignment.h); 0: it has none */
+    bool converts;  /* an input has the key in the other format */
     struct tsm_key_room room;
     struct tsm_buf loaded;
     struct tsm_values pending, spare, decoded, again;
@@ -341,7 +341,7 @@ static bool needs_recut(struct tsm_key_merger *m, const struct tsm_entry *e)
     int64_t next;
     if (tsm_alignment_next(m->period, e->tmin, &next) && next <= e->tmax)
         return true;
-    return m->aligns_key && m->dense && (m->converts || (m->period && can_join(m, e->tmin)));
+    return m->refills && (m->converts || (m->period && can_join(m, e->tmin)));
 }
 
 static int recut_block(struct tsm_key_merger *m, const struct tsm_piece *piece, struct tsm_err *err)
@@ -378,10 +378,9 @@ static int count_inputs(struct tsm_key_merger *m, struct tsm_err *err)
         m->out->in_blocks += entries;
         m->converts |= (r->dense != NULL) != m->dense;
     }
-    m->aligns_key = m->aligned && !tsm_key_extent_is_sparse(&extent);
-    m->period = m->aligns_key
-                    ? tsm_alignment_period(&extent, tsm_shard_key_type(s, m->key), m->dense)
-                    : 0;
+    m->refills = m->aligned && m->dense && tsm_alignment_refills(&extent);
+    m->period = m->aligned ? tsm_alignment_period(&extent, tsm_shard_key_type(s, m->key), m->dense)
+                           : 0;
     return TSM_OK;
 }
 

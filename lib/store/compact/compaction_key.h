@@ -13,7 +13,7 @@
  * - Nothing is joined across a fence.
  * - In an aligned output (store/compact/alignment.h), a block that spans two periods is decoded and
  *   cut, and nothing is joined across periods. If that output is dense, the rest of the period is
- *   decoded, too, and so is all of a key that is converted, unless it is sparse.
+ *   decoded, too, and so is all of a key that is converted, unless the key is sparse or fast.
  * - All blocks get a summary. That of a copied block is copied, too; where an input has none, it is
  *   made from the block.
  *

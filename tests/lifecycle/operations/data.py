@@ -319,3 +319,29 @@ def compact(w, rng):
             return True
         store_batch(w, db, rp, rng)
     return False
+
+
+@operation(modern=True)
+def align_blocks(w, rng):
+    """A compaction cuts a block at a whole hour. A new database has no shard that ends there."""
+    db, hour = "aligned", rng.choice(WEEKS) + 3600 * SECOND
+    times = range(hour - 250 * SECOND, hour + 250 * SECOND, SECOND)
+    lines = "".join(f"m,host=a i={rng.randrange(2**40)}i {t}\n" for t in times)
+    ensure(w, db, "autogen")
+    store(w, db, "autogen", lines)
+    w.age()
+    gone = hour + rng.randint(-1, 1) * SECOND
+    w.site.query(f"DELETE FROM m WHERE time = {gone}", db)
+    w.model.remove(lambda k: (k.db, k.time) == (db, gone))
+    w.compact("--cold", "0", "-b", db)
+
+    def is_cut():
+        plan = w.site.query("EXPLAIN SELECT i FROM m", db)[0][0]
+        return ["NUMBER OF BLOCKS: 2"] in plan["values"]
+
+    if w.up_to_date and not w.had_dense:  # a dense key this short is not cut
+        wait_for("a block to be cut", is_cut)
+    check_site(w, rng, w.site.dirs)
+    w.site.query(f"DROP DATABASE {db}")
+    w.model.policies.remove((db, "autogen"))
+    return w.model.remove(lambda k: k.db == db)
