@@ -311,6 +311,13 @@ END
     [[ $output == *direct_rows* ]]
 }
 
+@test "top() of a tag that its subquery also groups by keeps the times of its points" {
+    printf 'm,h=a v=%d %d\n' 1 1 2 3 4 12 3 15 | tsm-ingest -q -d data -b db
+    run -0 tsm-query -d data -b db -f json --precision ns "SELECT top FROM (SELECT top(v, h, 1) * 2
+        FROM m WHERE time >= 0 AND time < 20 GROUP BY time(10ns), h) GROUP BY h"
+    [[ $output == *'[[3,4],[12,8]]'* ]]
+}
+
 @test "EXPLAIN ANALYZE names the optimizations that ran, and TSM_TEST_DISABLE turns them off" {
     printf 'm,h=%s v=%d %d\n' a 1 1 a 2 2 b 3 3 | tsm-ingest -q -d data -b db
     ran() {

@@ -39,13 +39,15 @@ static bool limits_intervals(const struct tsm_run *r)
            !r->c->months.length && !r->c->carry && !r->c->strict;
 }
 
-/* Whether each point of a function becomes a number in a row, in intervals of one length. */
+/* Whether each point of a function becomes a number in a row, in intervals of one length. top()
+ * and bottom() with tags are computed like max() and min(), but their rows keep their own times. */
 static bool shows_points_unchanged(const struct tsm_run *r)
 {
     const struct tsm_compiled *c = r->c;
     for (size_t i = 0; i < r->shape->ncalls; i++) {
         const struct tsm_call *call = &r->shape->calls[i];
-        if (!call->known || call->nsteps || call->has_from || !tsm_type_is_number(call->out))
+        if (!call->known || call->nsteps || call->has_from || call->ntags ||
+            !tsm_type_is_number(call->out))
             return false;
     }
     return c->interval && !tsm_windows_vary(c) && !c->descending && !c->nparts && !c->carry &&
