@@ -29,8 +29,9 @@ MOST_MS = 2  # that a write may take longer
 TIMES = 31
 GROUP_ROWS = int(os.environ.get("GROUP_ROWS", 800000))
 RUNS = int(os.environ.get("RUNS", 3))
-# Name, hosts, clients, rows of a request. The first is the load of TSBS on two cores.
-BATCHES = [("shared series", 4000, 2, 10000), ("disjoint series", 40000, 8, 2500)]
+# Name, hosts, clients, rows of a request, separate cores. The first is the load of TSBS on two cores.
+BATCHES = [("shared series", 4000, 2, 10000, False), ("disjoint series", 40000, 8, 2500, False),
+           ("shared series, separate cores", 4000, 2, 10000, True)]
 QUERIES = [("the last value of a series", "SELECT last(humidity) FROM devices WHERE devname = 'dev_7'"),
            ("one series by hours", "SELECT mean(humidity) FROM devices WHERE devname = 'dev_7' GROUP BY time(1h)"),
            ("all series by a tag", "SELECT max(humidity) FROM devices GROUP BY devgroup"),
@@ -94,15 +95,20 @@ def ask(results, path):
             results.row(name, ["%.1f ms" % x[TIMES // 2] for x in taken])
 
 
-def load_group(programs, proxied, path, clients, batch):
-    """Loads a new group of three. The proxy's list of members begins with a follower."""
+def load_group(programs, proxied, path, clients, batch, separate):
+    """Loads a new group of three. The proxy's list of members begins with a follower. With `separate`,
+    the client and the proxy share one core and the group has the others, as if on two machines."""
     with contextlib.ExitStack() as stack:
+        cores = sorted(os.sched_getaffinity(0))
+        stack.callback(os.sched_setaffinity, 0, cores)
+        os.sched_setaffinity(0, (cores[1:] or cores) if separate else cores)
         nodes = unite([Raftd(fresh("node%d" % i), "-q", "--backup-bind", "none") for i in range(3)])
         for node in nodes:
             node.program = os.path.join(programs, "tsm-raftd")
             stack.callback(node.kill)
         door = leader = start_group(nodes)
         leader.execute("CREATE DATABASE db")
+        os.sched_setaffinity(0, cores[:1] if separate else cores)
         if proxied:
             members = ["127.0.0.1:%d" % n.port for n in sorted(nodes, key=lambda n: n is leader)]
             door = Proxy(fresh("spool"), "-q", "--cluster", ",".join(members))
@@ -125,10 +131,10 @@ def keep_up(results):
                   ["batches", "rows per second", "ratio", "busy cores", "CPU of the nodes, µs a row", "of the proxy"])
     builds = {"ours": BUILD} | ({"beside": os.environ["BESIDE"]} if os.environ.get("BESIDE") else {})
     path = os.path.join(WORK, "tsbs.lp")
-    for name, hosts, clients, batch in BATCHES:
+    for name, hosts, clients, batch, separate in BATCHES:
         run([os.path.join(BENCH, "tsbs"), "cpu", str(hosts), str(GROUP_ROWS // hosts)], out_path=path)
         os.sync()
-        runs = [{(build, proxied): load_group(programs, proxied, path, clients, batch)
+        runs = [{(build, proxied): load_group(programs, proxied, path, clients, batch, separate)
                  for build, programs in builds.items() for proxied in (False, True)} for _ in range(RUNS)]
         for build in builds:
             f = {key: tuple(statistics.median(r[build, proxied][key] for r in runs) for proxied in (False, True))
@@ -162,4 +168,5 @@ def main():
     return results.finish("proxy", [], time.monotonic() - start)
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())
