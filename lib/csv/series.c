@@ -221,7 +221,7 @@ static int compare_with_earlier_files(const struct tsm_csv *csv, struct tsm_csv_
     add_tags(t, differ, &tags);
     int rc = tsm_err_set(err, TSM_EUSAGE,
                          "csv: the rows would replace different ones of an earlier file: delete "
-                         "what was loaded, and give%s or --duplicates last",
+                         "what was loaded, if any, and give%s or --duplicates last",
                          tsm_buf_cstr(&tags));
     tsm_buf_release(&tags);
     return rc;

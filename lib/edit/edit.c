@@ -230,7 +230,7 @@ static int refuse_lost(const struct tsm_edit_command *c, const struct tsm_edit_e
         tsm_str_eq(field, c->field[TSM_AFTER]))
         return tsm_err_set(
             err, TSM_EEXISTS,
-            "this expression was applied before, and the saved file of the edit in %s is gone: "
+            "this expression was applied before, and the saved file that %s names is gone: "
             "put it beside the new one; --again applies it, even to its own results",
             lost);
     for (const struct tsm_edit_earlier *m = moves; m && rc == TSM_OK; m = m->next) {
