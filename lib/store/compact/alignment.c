@@ -1,4 +1,4 @@
-/* store/compact/alignment.c: weighs what further blocks cost in each of the two file formats. */
+/* store/compact/alignment.c: estimates what further blocks would add to a key of a TSM file. */
 #include "store/compact/alignment.h"
 
 #include <math.h>
@@ -37,40 +37,23 @@ bool tsm_alignment_refills(const struct tsm_key_extent *x)
     return points >= LEAST_POINTS && points < FAST_POINTS;
 }
 
-/* The fields of a dense series share their times only if their blocks end together. So the values
- * must not matter, and the number of blocks is bounded instead of the bytes. */
-static bool adds_few_blocks(const struct tsm_key_extent *x, int64_t period)
-{
-    double points = (double)x->points / periods_of(x, period), enough = GROWTH * TSM_BLOCK_POINTS;
-    if ((double)x->points < enough)
-        return false;
-    if (!tsm_alignment_refills(x))
-        return points >= enough;
-    /* In a key with gaps the mean does not tell how full the last block of a period is. So half a
-     * block must be affordable in any case. */
-    return points >= enough / 2 &&
-           ceil(points / TSM_BLOCK_POINTS) * TSM_BLOCK_POINTS <= points + points / GROWTH;
-}
-
-static bool is_affordable(const struct tsm_key_extent *x, enum tsm_type type, bool dense,
-                          int64_t period)
+static bool is_affordable(const struct tsm_key_extent *x, enum tsm_type type, int64_t period)
 {
     double periods = periods_of(x, period);
     double points = (double)x->points / periods;
     if (points < LEAST_POINTS)
         return false;
-    if (dense)
-        return adds_few_blocks(x, period);
     /* Each period adds at most one block. Strings would also compress worse. */
     double added = ceil(periods) * (double)(BLOCK_HEAD + tsm_block_overhead(type, false));
     return type != TSM_STRING && added * GROWTH <= (double)x->bytes;
 }
 
-int64_t tsm_alignment_period(const struct tsm_key_extent *x, enum tsm_type type, bool dense)
+int64_t tsm_alignment_period(const struct tsm_key_extent *x, enum tsm_type type)
 {
-    if (is_affordable(x, type, dense, TSM_HOUR))
+    /* Hourly cuts would enlarge a dense file, unless the conversion undoes them. */
+    if (tsm_alignment_refills(x) && is_affordable(x, type, TSM_HOUR))
         return TSM_HOUR;
-    return is_affordable(x, type, dense, TSM_DAY) ? TSM_DAY : 0;
+    return is_affordable(x, type, TSM_DAY) ? TSM_DAY : 0;
 }
 
 bool tsm_alignment_next(int64_t period, int64_t t, int64_t *next)
@@ -83,7 +66,7 @@ bool tsm_alignment_pays(const struct tsm_reader *r)
     enum { LEAST_SIZE = 256 << 10, SAMPLE = 16, LEAST_DAYS = 4 };
     size_t n = r->nkeys < SAMPLE ? r->nkeys : SAMPLE;
     uint64_t all = 0, aligned = 0;
-    for (size_t i = 0; i < n && r->size >= LEAST_SIZE; i++) {
+    for (size_t i = 0; i < n && !r->dense && r->size >= LEAST_SIZE; i++) {
         size_t key = i * r->nkeys / n + tsm_sample_place(i, r->nkeys / n), points;
         struct tsm_key_extent x = {0};
         for (size_t k = 0; k < tsm_reader_entries(r, key); k++) {
@@ -94,7 +77,7 @@ bool tsm_alignment_pays(const struct tsm_reader *r)
         }
         all += x.bytes;
         if (x.tmax / TSM_DAY - x.tmin / TSM_DAY >= LEAST_DAYS &&
-            tsm_alignment_period(&x, tsm_reader_type(r, key), r->dense != NULL))
+            tsm_alignment_period(&x, tsm_reader_type(r, key)))
             aligned += x.bytes;
     }
     tsm_reader_forget(r, 0, r->nkeys, true);

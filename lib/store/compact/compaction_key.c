@@ -334,14 +334,13 @@ static int take_values(struct tsm_key_merger *m, const struct tsm_values *v, str
     return rc;
 }
 
-/* Whether alignment needs the values of a block. Dense blocks are also filled up again, so that
- * their number hardly grows, and fields that had different periods in a TSM file share times. */
+/* Whether a block is decoded to be aligned, or to undo its alignment for a dense file. */
 static bool needs_recut(struct tsm_key_merger *m, const struct tsm_entry *e)
 {
     int64_t next;
     if (tsm_alignment_next(m->period, e->tmin, &next) && next <= e->tmax)
         return true;
-    return m->refills && (m->converts || (m->period && can_join(m, e->tmin)));
+    return m->refills;
 }
 
 static int recut_block(struct tsm_key_merger *m, const struct tsm_piece *piece, struct tsm_err *err)
@@ -378,9 +377,10 @@ static int count_inputs(struct tsm_key_merger *m, struct tsm_err *err)
         m->out->in_blocks += entries;
         m->converts |= (r->dense != NULL) != m->dense;
     }
-    m->refills = m->aligned && m->dense && tsm_alignment_refills(&extent);
-    m->period = m->aligned ? tsm_alignment_period(&extent, tsm_shard_key_type(s, m->key), m->dense)
-                           : 0;
+    m->refills = m->aligned && m->dense && m->converts && tsm_alignment_refills(&extent);
+    m->period = m->aligned && !m->dense
+                    ? tsm_alignment_period(&extent, tsm_shard_key_type(s, m->key))
+                    : 0;
     return TSM_OK;
 }
 

@@ -12,8 +12,7 @@
  *   TSM_BLOCK_POINTS. If the last block would be small, the last two get the same size.
  * - Nothing is joined across a fence.
  * - In an aligned output (store/compact/alignment.h), a block that spans two periods is decoded and
- *   cut, and nothing is joined across periods. If that output is dense, the rest of the period is
- *   decoded, too, and so is all of a key that is converted, unless the key is sparse or fast.
+ *   cut, and nothing is joined across periods. A conversion to dense blocks joins them again.
  * - All blocks get a summary. That of a copied block is copied, too; where an input has none, it is
  *   made from the block.
  *

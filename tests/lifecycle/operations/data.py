@@ -339,7 +339,7 @@ def align_blocks(w, rng):
         plan = w.site.query("EXPLAIN SELECT i FROM m", db)[0][0]
         return ["NUMBER OF BLOCKS: 2"] in plan["values"]
 
-    if w.up_to_date and not w.had_dense:  # a dense key this short is not cut
+    if w.up_to_date and not w.had_dense:  # dense files are not aligned
         wait_for("a block to be cut", is_cut)
     check_site(w, rng, w.site.dirs)
     w.site.query(f"DROP DATABASE {db}")
