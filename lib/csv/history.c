@@ -4,13 +4,6 @@
 #include "base/time.h"
 #include "base/banned.h"
 
-void tsm_csv_extend(struct tsm_csv_period *period, int64_t time)
-{
-    period->first = period->any && period->first < time ? period->first : time;
-    period->last = period->any && period->last > time ? period->last : time;
-    period->any = true;
-}
-
 struct tsm_csv_period tsm_csv_period_of(const struct tsm_points *points)
 {
     struct tsm_csv_period times = {0};

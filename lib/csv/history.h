@@ -12,9 +12,16 @@
 #include "csv/table.h"
 #include "format/series_key.h"
 
+/* Widens the range so that it includes `time`. */
+static inline void tsm_csv_extend(struct tsm_csv_period *period, int64_t time)
+{
+    period->first = period->any && period->first < time ? period->first : time;
+    period->last = period->any && period->last > time ? period->last : time;
+    period->any = true;
+}
+
 /* ---- history.c ---- */
 
-void tsm_csv_extend(struct tsm_csv_period *period, int64_t time);
 struct tsm_csv_period tsm_csv_period_of(const struct tsm_points *points);
 /* Returns the time range with its start about `before` nanoseconds earlier, and its end about
  * `after` nanoseconds later, clamped to the valid timestamps. */
