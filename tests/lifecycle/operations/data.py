@@ -325,12 +325,12 @@ def compact(w, rng):
 def align_blocks(w, rng):
     """A compaction cuts a block at a whole hour. A new database has no shard that ends there."""
     db, hour = "aligned", rng.choice(WEEKS) + 3600 * SECOND
-    times = range(hour - 250 * SECOND, hour + 250 * SECOND, SECOND)
+    times = range(hour - 500 * SECOND, hour + 500 * SECOND, 2 * SECOND)
     lines = "".join(f"m,host=a i={rng.randrange(2**40)}i {t}\n" for t in times)
     ensure(w, db, "autogen")
     store(w, db, "autogen", lines)
     w.age()
-    gone = hour + rng.randint(-1, 1) * SECOND
+    gone = hour + rng.randint(-1, 1) * 2 * SECOND
     w.site.query(f"DELETE FROM m WHERE time = {gone}", db)
     w.model.remove(lambda k: (k.db, k.time) == (db, gone))
     w.compact("--cold", "0", "-b", db)
