@@ -26,6 +26,11 @@ static int is_shard_file(void *unused, const char *name)
            tsm_influx_wal_name(tsm_str_of(name), &(uint32_t){0});
 }
 
+static bool has_shard_file(const struct tsm_fs *fs, const char *folder)
+{
+    return fs->list(fs->ctx, folder, is_shard_file, NULL) > 0;
+}
+
 /* Fills in the paths of the next shard, and returns true if they hold files. An empty folder may be
  * a link or mount point made for the shard. An unreadable one fails when the shard is opened. */
 static bool is_occupied(const struct tsm_engine *e, const struct tsm_engine_policy *p,
@@ -36,8 +41,7 @@ static bool is_occupied(const struct tsm_engine *e, const struct tsm_engine_poli
         paths[i] = tsm_arena_printf(a, "%s/%s/%.*s/%.*s/%" PRIu64, e->dir, tops[i], (int)p->db.n,
                                     p->db.p, (int)p->rp.n, p->rp.p, e->meta.max_shard_id + 1);
     return (e->fs->stat(e->fs->ctx, paths[JOURNAL], &st) == 0 && !st.is_dir) ||
-           e->fs->list(e->fs->ctx, paths[DATA], is_shard_file, NULL) > 0 ||
-           e->fs->list(e->fs->ctx, paths[WAL], is_shard_file, NULL) > 0;
+           has_shard_file(e->fs, paths[DATA]) || has_shard_file(e->fs, paths[WAL]);
 }
 
 /* Returns true if no daemon can have written these files for a shard of the times [start, end). A
@@ -47,7 +51,7 @@ static bool is_foreign(const struct tsm_fs *fs, const char *paths[PARTS], int64_
 {
     struct tsm_shard_listing l;
     (void)tsm_inventory_list(fs, paths[DATA], TSM_LIST_UNCHECKED, &l, NULL);
-    bool is = !l.n && fs->list(fs->ctx, paths[WAL], is_shard_file, NULL) > 0;
+    bool is = !l.n && has_shard_file(fs, paths[WAL]);
     for (size_t i = 0; i < l.n && !is; i++) {
         struct tsm_reader *r = NULL;
         is = tsm_reader_open_bare(fs, l.files[i].path, &r, NULL) == TSM_OK && r->nkeys &&
