@@ -211,7 +211,7 @@ static bool get_sender(struct tsm_unpacker *u, struct tsm_senders *s)
 int tsm_senders_decode(struct tsm_senders *s, struct tsm_str bytes, struct tsm_err *err)
 {
     const uint8_t *p = (const uint8_t *)bytes.p;
-    struct tsm_unpacker u = {p, p + bytes.n};
+    struct tsm_unpacker u = {p, bytes.n ? p + bytes.n : p};
     forget_all(s);
     while (u.p < u.end)
         if (!get_sender(&u, s)) {
