@@ -99,6 +99,7 @@ struct tsm_source {
     struct tsm_select *subquery;       /* instead of all others, or NULL */
     struct tsm_str alias;              /* of a side of a join */
     enum tsm_join_kind join;           /* … with the sides before it */
+    struct tsm_expr *using;            /* the list of names in USING (…), or NULL */
 };
 
 enum tsm_fill {
@@ -113,6 +114,7 @@ enum tsm_fill {
 struct tsm_select_field {
     struct tsm_expr *expr; /* a regex literal selects fields and tags by name */
     struct tsm_str alias;  /* empty: none */
+    bool keeps_names;      /* AS *: each column has the name of its field */
 };
 
 struct tsm_sort_key {
@@ -137,6 +139,7 @@ struct tsm_select {
     bool ordered, descending;               /* ORDER BY time [DESC] */
     bool order_named;                       /* "time" was written */
     int64_t limit, offset, slimit, soffset; /* 0: not given */
+    struct tsm_expr *shift;                 /* the argument of shift(), or NULL */
     struct tsm_str zone;                    /* tz('…'), empty: not given */
     const struct tsm_zone *location;        /* NULL: UTC */
     bool raw;                               /* no call in any field */

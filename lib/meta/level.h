@@ -26,6 +26,8 @@ enum {
     /* With very many keys, the raft log may grow by more than 512 MiB between memtable flushes. */
     TSM_LEVEL_LONG_LOG = 5,
     TSM_LEVEL_SPANS = 5, /* Time ranges can be deleted from exactly named series. */
+    /* Continuous queries may use expressions in aggregates, shift(), USING, AS * and others. */
+    TSM_LEVEL_EXPRESSIONS = 6,
 };
 
 #endif

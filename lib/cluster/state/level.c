@@ -13,8 +13,9 @@
  * levels of the groups in the map; the last runs of continuous queries
  * 4: dense files; continuous queries with extensions
  * 5: the inventory of files; the fields that deletes have used; a single node
- * replays on the catalog of its snapshot */
+ * replays on the catalog of its snapshot
+ * 6: continuous queries with expressions in aggregates, and the other query forms of 0.6.0 */
 uint64_t tsm_entry_level_known(void)
 {
-    return 5;
+    return 6;
 }

@@ -26,6 +26,8 @@ static bool check_node(void *f, const struct tsm_expr *e)
         need(f, TSM_LEVEL_METERS, "round() with digits", "");
     if (tsm_date_part_text(e))
         need(f, TSM_LEVEL_METERS, "date_part() compared with text", "");
+    if (fn == TSM_FN_TIME_WEIGHTED_MEAN && e->u.call.nargs == 2)
+        need(f, TSM_LEVEL_EXPRESSIONS, "time_weighted_mean() with a duration", "");
     return true;
 }
 
@@ -37,10 +39,26 @@ struct tsm_feature tsm_expr_feature(const struct tsm_expr *e)
     return f;
 }
 
+static void check_clauses(struct tsm_feature *f, const struct tsm_select *s)
+{
+    if (s->shift)
+        need(f, TSM_LEVEL_EXPRESSIONS, "shift()", "");
+    for (size_t i = 0; i < s->nfields; i++)
+        if (s->fields[i].keeps_names)
+            need(f, TSM_LEVEL_EXPRESSIONS, "AS *", "");
+    for (size_t i = 0; i < s->nsources; i++) {
+        if (s->sources[i].using)
+            need(f, TSM_LEVEL_EXPRESSIONS, "JOIN with USING", "");
+        if (s->sources[i].subquery)
+            check_clauses(f, s->sources[i].subquery);
+    }
+}
+
 struct tsm_feature tsm_select_feature(const struct tsm_select *s)
 {
     struct tsm_feature f = {0};
     need(&f, TSM_LEVEL_EXTENSIONS, tsm_select_older_extension(s), "");
     tsm_select_walk(s, check_node, &f);
+    check_clauses(&f, s);
     return f;
 }

@@ -6,7 +6,9 @@
 
 #include "base/account.h"
 #include "base/time.h"
+#include "meta/level.h"
 #include "query/expr/calendar_call.h"
+#include "query/expr/feature.h"
 #include "query/expr/reduce.h"
 #include "query/plan/terms.h"
 #include "base/banned.h"
@@ -167,7 +169,7 @@ static int compile_fields(struct tsm_compiler *k)
             continue;
         }
         struct tsm_expr *e = tsm_reduce_in(c->arena, f->expr, c->calendar);
-        c->fields[c->nfields++] = (struct tsm_select_field){e, f->alias};
+        c->fields[c->nfields++] = (struct tsm_select_field){e, f->alias, f->keeps_names};
         k->allow_wildcard = true;
         int code = tsm_account_step(k->err);
         if (!code)
@@ -375,9 +377,10 @@ static bool is_strict(const struct tsm_select *s)
 int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, int64_t now,
                 struct tsm_compiled *c, struct tsm_err *err)
 {
+    bool strict = is_strict(s) || tsm_select_feature(s).level >= TSM_LEVEL_EXPRESSIONS;
     *c = (struct tsm_compiled){.arena = a,
                                .stmt = s,
-                               .strict = is_strict(s),
+                               .strict = strict,
                                .calendar = s->location,
                                .descending = s->descending};
     struct tsm_compiler k = {.c = c, .err = err, .now = now, .only_selectors = true};
