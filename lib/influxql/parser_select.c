@@ -373,7 +373,7 @@ static bool find_condition(void *ctx, const struct tsm_expr *e)
 
 static int parse_field(struct tsm_parser *p, struct tsm_select_field *f)
 {
-    *f = (struct tsm_select_field){NULL, {"", 0}};
+    *f = (struct tsm_select_field){.alias = {"", 0}};
     TSM_TRY(tsm_parser_regex(p, &f->expr));
     if (!f->expr) {
         struct tsm_pos pos = tsm_parser_next(p).pos;

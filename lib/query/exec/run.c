@@ -147,7 +147,7 @@ static void add_variable(struct tsm_run *r, struct tsm_compiled *c, struct tsm_s
     struct tsm_expr *e = tsm_expr_new(&r->arena, TSM_EXPR_VAR);
     e->u.var.name = name;
     e->u.var.type = type;
-    c->fields[c->nfields++] = (struct tsm_select_field){e, {0}};
+    c->fields[c->nfields++] = (struct tsm_select_field){.expr = e};
 }
 
 /* Turns a measurement beside subqueries into a subquery: SELECT what is read FROM the

@@ -25,7 +25,7 @@ static inline void tsm_shape_add_field(struct tsm_shaper *k, struct tsm_expr *e,
                                        struct tsm_str alias)
 {
     TSM_GROW(k->fields, k->n + 1, k->cap);
-    k->fields[k->n++] = (struct tsm_select_field){e, alias};
+    k->fields[k->n++] = (struct tsm_select_field){.expr = e, .alias = alias};
 }
 
 /* shape_result.c */
