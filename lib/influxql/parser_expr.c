@@ -465,7 +465,7 @@ static bool begins_case(struct tsm_parser *p, const struct tsm_expr *e)
     return e->kind == TSM_EXPR_VAR && e->u.var.name.n == 4 &&
            strncasecmp(e->u.var.name.p, "case", 4) == 0 && peek(p) == TSM_TOK_IDENT &&
            !tsm_parser_at_word(p, "fill") && !tsm_parser_at_word(p, "tz") &&
-           !tsm_parser_at_word(p, "having");
+           !tsm_parser_at_word(p, "having") && !tsm_parser_at_word(p, "shift");
 }
 
 /* An operand of AND and OR. */

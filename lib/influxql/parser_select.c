@@ -202,6 +202,20 @@ static int parse_zone(struct tsm_parser *p, struct tsm_select *s)
     return TSM_OK;
 }
 
+static int parse_shift(struct tsm_parser *p, struct tsm_select *s)
+{
+    struct tsm_expr *e;
+    if (s->shift || !tsm_parser_at_word(p, "shift"))
+        return TSM_OK;
+    TSM_TRY(tsm_parser_expr(p, &e));
+    e = e->kind == TSM_EXPR_CALL && e->u.call.nargs == 1 ? e->u.call.args[0] : NULL;
+    if (!e || (e->kind != TSM_EXPR_DURATION && e->kind != TSM_EXPR_MONTHS) ||
+        e->u.integer == INT64_MIN)
+        return tsm_parser_error(p, "shift() takes one duration, as in shift(1w) or shift(1y)");
+    s->shift = e;
+    return TSM_OK;
+}
+
 static int parse_sort_field(struct tsm_parser *p, bool *descending)
 {
     struct tsm_str name;
@@ -439,7 +453,9 @@ static int parse_clauses(struct tsm_parser *p, enum tsm_target_rule rule, struct
     TSM_TRY(tsm_parser_optional_number(p, TSM_TOK_OFFSET, &s->offset));
     TSM_TRY(tsm_parser_optional_number(p, TSM_TOK_SLIMIT, &s->slimit));
     TSM_TRY(tsm_parser_optional_number(p, TSM_TOK_SOFFSET, &s->soffset));
-    return parse_zone(p, s);
+    TSM_TRY(parse_shift(p, s));
+    TSM_TRY(parse_zone(p, s));
+    return parse_shift(p, s);
 }
 
 int tsm_parser_select(struct tsm_parser *p, enum tsm_target_rule rule, struct tsm_select **out)

@@ -399,6 +399,11 @@ static void print_select(struct tsm_buf *out, const struct tsm_select *s, bool a
     print_number(out, "OFFSET", s->offset);
     print_number(out, "SLIMIT", s->slimit);
     print_number(out, "SOFFSET", s->soffset);
+    if (s->shift) {
+        tsm_buf_puts(out, " shift(");
+        print_expr(out, s->shift, again);
+        tsm_buf_byte(out, ')');
+    }
     if (s->zone.n) {
         tsm_buf_puts(out, " TZ(");
         tsm_quote_string(out, s->zone);

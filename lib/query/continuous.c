@@ -13,6 +13,7 @@
 #include "influxql/parser.h"
 
 #include "query/exec/conflict.h"
+#include "query/plan/shift_time.h"
 #include "base/banned.h"
 
 #define TURN (TSM_SEC / 4)     /* of one query that is behind; then the others have theirs */
@@ -196,6 +197,10 @@ static int64_t select_kept_from(const struct running *r, const struct tsm_select
         else if (rp && rp->duration > 0 && rp->duration < t)
             kept = tsm_time_truncate(t - rp->duration, rp->shard_group_duration);
         all = kept > all ? kept : all;
+    }
+    if (s->shift && all > INT64_MIN) {
+        const struct tsm_zone *zone = s->zone.n ? s->location : r->select->location;
+        all = tsm_shift_last(tsm_shift_step_of(s, zone), all - 1) + 1;
     }
     return all;
 }

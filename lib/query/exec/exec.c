@@ -2,6 +2,7 @@
 #include "query/exec/exec.h"
 
 #include "query/exec/run.h"
+#include "query/exec/shift_plan.h"
 #include "base/banned.h"
 
 int tsm_select_check_sources(struct tsm_query_ctx *q, const struct tsm_select *s,
@@ -33,6 +34,8 @@ int tsm_select_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct t
     int code = tsm_select_check_sources(q, s, err);
     if (!code)
         code = tsm_compile(&arena, s, q->opt->now, &c, err);
+    if (!code)
+        code = tsm_shift_plan(&c, q->opt->now, err);
     if (!code)
         code = tsm_query_ctx_check(q, tsm_run_select(q, &c, sink, err), err);
     tsm_arena_release(&arena);

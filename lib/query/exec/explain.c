@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "query/exec/run.h"
+#include "query/exec/shift_plan.h"
 #include "store/read/key_facts.h"
 #include "store/read/scan.h"
 
@@ -319,6 +320,8 @@ static int explain(struct explainer *x, const struct tsm_select *s)
     int rc = tsm_select_check_sources(x->q, s, x->err);
     if (rc == TSM_OK)
         rc = tsm_compile(&x->arena, s, x->q->opt->now, &c, x->err);
+    if (rc == TSM_OK)
+        rc = tsm_shift_plan(&c, x->q->opt->now, x->err);
     return rc == TSM_OK ? explain_compiled(x, &c) : rc;
 }
 

@@ -4,6 +4,7 @@
 #include "base/time.h"
 #include "query/exec/conflict.h"
 #include "query/exec/remote/evicted.h"
+#include "query/exec/shift.h"
 #include "query/exec/subquery/join.h"
 #include "query/exec/meter/meter_rows.h"
 #include "query/exec/part_groups.h"
@@ -649,10 +650,12 @@ static int run_one(struct tsm_run *r, size_t share, struct tsm_err *err)
         return code;
     r->memory = share;
     r->no_moments = has_too_many_moments(r);
-    if (r->c->result)
-        r->out = tsm_result_new(r, r->out);
+    r->out = tsm_shift_mover(r, r->out);
+    struct tsm_select_output *result = r->c->result ? tsm_result_new(r, r->out) : NULL;
+    if (result)
+        r->out = tsm_shift_filter(r, result);
     code = r->subqueries ? run_over_subqueries(r, share, err) : run_over_source(r, err);
-    return code || !r->c->result ? code : tsm_result_end(r->out, err);
+    return code || !result ? code : tsm_result_end(result, err);
 }
 
 static int run_outermost(struct tsm_query_ctx *q, const struct tsm_compiled *c,

@@ -5,6 +5,7 @@
 
 #include "query/exec/formulas.h"
 #include "query/exec/row_fill.h"
+#include "query/exec/shift_plan.h"
 #include "query/exec/window.h"
 #include "query/expr/functions.h"
 #include "base/banned.h"
@@ -67,7 +68,7 @@ static bool gives_plain_rows(const struct tsm_run *b)
 {
     const struct tsm_compiled *c = b->c;
     return !b->subqueries && !b->shape->ncalls && !c->meter && !c->result && !c->stmt->limit &&
-           !c->stmt->offset && !b->slimit && !b->soffset && !tsm_row_fill_asked(b);
+           !c->stmt->offset && !b->slimit && !b->soffset && !tsm_row_fill_asked(b) && !c->shift;
 }
 
 static bool folds_all_rows(const struct tsm_call *c, const struct tsm_run *b)
@@ -134,7 +135,8 @@ static bool sorts_by_field(const struct tsm_run *r)
 {
     const struct tsm_shape *s = r->shape;
     if (!r->c->result || r->c->result->having || !s->result.first_key || tsm_row_fill_asked(r) ||
-        !r->c->result->written->limit || r->series.ndims != r->plan->ndimensions)
+        !r->c->result->written->limit || r->series.ndims != r->plan->ndimensions ||
+        (r->c->shift && r->c->shift->drops))
         return false;
     const struct tsm_out_column *column = &s->columns[s->result.first_key];
     if (column->program || column->input >= s->naux)

@@ -55,6 +55,9 @@ struct tsm_compiled {
     /* without mathematical functions; calls inside other calls are counted, too */
     size_t ncalls;
     struct tsm_compiled **subqueries; /* per source; NULL: the source is no subquery */
+    /* Of shift(), or NULL. Once it is set, the times above are stored times: exec/shift_plan.h. */
+    const struct tsm_shift *shift;
+    int64_t shown_tmin; /* with `shift`: tmin as the outer SELECT sees it */
 };
 
 /* Fills *c. It points into the arena and into the statement. TSM_EQUERY with influxd's text. */

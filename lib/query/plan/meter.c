@@ -6,6 +6,7 @@
 #include "query/plan/meter.h"
 
 #include "base/time.h"
+#include "query/plan/shift_time.h"
 #include "query/plan/terms.h"
 #include "base/banned.h"
 
@@ -84,6 +85,18 @@ struct place {
     bool shared; /* see split() */
 };
 
+/* Merges what was collected in a subquery with shift(), which is about stored times, with what
+ * `before` had collected outside of it. */
+static void leave_shift(struct builder *k, const struct tsm_compiled *c,
+                        const struct builder *before)
+{
+    int64_t end = tsm_shift_last(tsm_shift_step_of(c->stmt, c->calendar), k->end);
+    k->end = end < before->end ? end : before->end;
+    if (k->when.n > before->when.n)
+        k->fault = "takes no condition on date_part() from a subquery with shift(): move shift() "
+                   "to the function's own SELECT";
+}
+
 /* Changes c, and replaces its subqueries by changed copies. */
 static void rewrite(struct builder *k, struct tsm_compiled *c, struct place at)
 {
@@ -94,6 +107,9 @@ static void rewrite(struct builder *k, struct tsm_compiled *c, struct place at)
         return;
     if (at.series && !c->stmt->joins)
         group_by_all_tags(k, c);
+    const struct builder before = *k;
+    if (c->shift)
+        k->end = TSM_TIME_MAX;
     if (at.shared && c->own_tmax < k->end)
         k->end = c->own_tmax;
     struct tsm_expr *rest = split(k, c->condition, n == 1 ? c->subqueries[0] : NULL, at.shared);
@@ -114,6 +130,8 @@ static void rewrite(struct builder *k, struct tsm_compiled *c, struct place at)
                 (struct place){at.plain, at.series, at.shared && needs_source(c->stmt, i)});
     }
     c->subqueries = copies;
+    if (c->shift)
+        leave_shift(k, c, &before);
 }
 
 static bool note_part(void *parts, const struct tsm_expr *e)

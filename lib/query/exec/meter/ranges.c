@@ -3,6 +3,7 @@
 
 #include "base/time.h"
 #include "query/exec/meter/meter_rows.h"
+#include "query/exec/shift_plan.h"
 #include "query/exec/window.h"
 #include "base/banned.h"
 
@@ -88,13 +89,15 @@ static struct tsm_window window_of(const struct tsm_run *r, int64_t t)
  * it is left out if that is before the range, and read to its end if the month is whole.
  *
  * own_times: the rows have the times of points, so a week may have some for both months.
+ * With shift(), both ranges are in shown times.
  */
 static struct range range_below(const struct tsm_run *b, struct range wanted, bool own_times)
 {
+    const struct tsm_compiled *c = b->c->shift ? &b->c->shift->shown : b->c;
     struct range read = wanted;
-    bool intervals = b->c->ncalls && b->c->interval && wanted.min <= wanted.max;
+    bool intervals = c->ncalls && c->interval && wanted.min <= wanted.max;
     if (intervals && wanted.min > TSM_TIME_MIN) {
-        struct tsm_window own = tsm_window_at(b->c, wanted.min),
+        struct tsm_window own = tsm_window_at(c, wanted.min),
                           outer = window_of(b->outer, wanted.min);
         if (own.start < outer.start || (own_times && own.end > outer.end))
             read.min = own_times ? own.start : own.end;
@@ -102,9 +105,9 @@ static struct range range_below(const struct tsm_run *b, struct range wanted, bo
     if (intervals && wanted.max < TSM_TIME_MAX) {
         int64_t end = window_of(b->outer, wanted.max + 1).start;
         if (end > wanted.min)
-            read.max = greatest(read.max, tsm_window_at(b->c, end - 1).end - 1);
+            read.max = greatest(read.max, tsm_window_at(c, end - 1).end - 1);
     }
-    return (struct range){greatest(read.min, b->c->own_tmin), least(read.max, b->c->own_tmax)};
+    return (struct range){greatest(read.min, c->own_tmin), least(read.max, c->own_tmax)};
 }
 
 void tsm_ranges_of_shards(struct tsm_run *r)
@@ -114,6 +117,8 @@ void tsm_ranges_of_shards(struct tsm_run *r)
     struct range all = {o->shard_tmin, o->shard_tmax}; /* in influxd the outermost SELECT decides */
     if (c->strict) {
         all = r->outer ? range_below(r, all, true) : (struct range){c->tmin, c->tmax};
+        if (r->outer)
+            tsm_shift_range(c->shift, &all.min, &all.max);
         all.min = c->looks_back ? TSM_TIME_MIN : all.min;
         all.max = c->look_back && c->descending ? TSM_TIME_MAX : all.max;
         all.max = c->meter ? tsm_meter_reach(c->meter, all.max) : all.max;
@@ -182,8 +187,9 @@ int tsm_ranges_set(struct tsm_run *r, tsm_select_fn *select, struct tsm_err *err
         struct range wanted = range_of_calls(r, b);
         wanted.min = least(wanted.min, from);
         struct range read = range_below(b, wanted, has_own_times(b->shape));
-        b->c->tmin = read.min;
+        b->c->tmin = b->c->shown_tmin = read.min;
         b->c->tmax = read.max;
+        tsm_shift_range(b->c->shift, &b->c->tmin, &b->c->tmax);
         b->rows_min = read.min < wanted.min ? wanted.min : INT64_MIN;
         b->rows_max = read.max > wanted.max ? wanted.max : INT64_MAX;
         code = tsm_ranges_set(b, select, err);

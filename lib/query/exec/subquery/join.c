@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "query/exec/shift.h"
 #include "query/exec/subquery/join_side.h"
 #include "base/banned.h"
 
@@ -116,14 +117,9 @@ static size_t find_total(const struct tsm_join_side *s, struct tsm_join_key key)
 /* Totals have the start of the first one's range, or 1970. */
 static int64_t shown_time(const struct join *k, int64_t t)
 {
-    for (size_t i = 0; t == tsm_join_timeless(k->r) && i < k->nsides; i++) {
-        const struct tsm_run *r = k->sides[i].run;
-        if (!k->sides[i].total)
-            continue;
-        while (!r->shape->ncalls)
-            r = r->inner[0];
-        return r->c->tmin > TSM_TIME_MIN ? r->c->tmin : 0;
-    }
+    for (size_t i = 0; t == tsm_join_timeless(k->r) && i < k->nsides; i++)
+        if (k->sides[i].total)
+            return tsm_shown_start(k->sides[i].run);
     return t;
 }
 

@@ -1,0 +1,222 @@
+/* query/exec/shift_plan.c: pairs the shown intervals of shift() with stored ones. */
+#include "query/exec/shift_plan.h"
+
+#include "base/account.h"
+#include "base/local_time.h"
+#include "query/exec/window.h"
+#include "base/banned.h"
+
+/* ---- intervals ------------------------------------------------------------------------------- */
+
+static int64_t floor_mod(__int128 x, int64_t d)
+{
+    return (int64_t)(x % d + (x % d < 0 ? d : 0));
+}
+
+static int64_t clamp(int64_t t, int64_t min, int64_t max)
+{
+    return t < min ? min : t > max ? max : t;
+}
+
+/* The local time at which an interval should begin, even if the clocks skip that time. */
+static __int128 nominal_start(const struct tsm_compiled *c, struct tsm_window w)
+{
+    __int128 local = (__int128)w.start + tsm_zone_offset(c->calendar, w.start);
+    return local - floor_mod(local - c->offset, c->interval);
+}
+
+/* Returns the interval of `to` that corresponds to w, an interval of `from`. If there is none, the
+ * result is empty, and lies at the start of the next interval. */
+static struct tsm_window counterpart(const struct tsm_shift_step *step,
+                                     const struct tsm_compiled *from, const struct tsm_compiled *to,
+                                     struct tsm_window w)
+{
+    if (from->months.length) { /* months differ in length, but their middles always correspond */
+        int64_t middle = w.start / 2 + w.end / 2;
+        tsm_shift_instant(step, &middle);
+        return tsm_window_at(to, middle);
+    }
+    if (from->interval > TSM_HOUR) { /* such intervals contain a repeated hour */
+        __int128 local = nominal_start(from, w);
+        bool exists = tsm_shift_local(step, &local);
+        w = tsm_window_at(to, tsm_local_first(step->zone, local));
+        return exists && nominal_start(to, w) == local ? w : (struct tsm_window){w.start, w.start};
+    }
+    int64_t t = w.start;
+    bool exists = tsm_shift_instant(step, &t);
+    w = tsm_window_at(to, t);
+    t = w.start == t ? t : w.end;
+    return exists ? w : (struct tsm_window){t, t};
+}
+
+/* Converts the border just before t. The border of an interval remains one. */
+static int64_t stored_border(const struct tsm_shift *s, int64_t t)
+{
+    int64_t stored = t;
+    tsm_shift_instant(&s->back, &stored);
+    if (s->rows != TSM_SHIFT_INTERVALS)
+        return stored;
+    struct tsm_window own = tsm_window_at(&s->shown_grid, t),
+                      other = counterpart(&s->back, &s->shown_grid, &s->stored_grid, own);
+    return t == own.start ? other.start : clamp(stored, other.start, other.end);
+}
+
+static int64_t stored_end(const struct tsm_shift *s, int64_t last)
+{
+    int64_t end = stored_border(s, last + 1);
+    bool sums = s->rows == TSM_SHIFT_TOTALS ||
+                (s->rows == TSM_SHIFT_INTERVALS && s->shown_grid.months.length);
+    if (!sums || last > TSM_TIME_MAX - TSM_MSEC || last % TSM_MSEC)
+        return end;
+    /* Grafana ends a month a millisecond early. That must not cost the earlier month whole days. */
+    int64_t whole = stored_border(s, last + TSM_MSEC);
+    return (__int128)whole - end > TSM_MSEC ? whole : end;
+}
+
+void tsm_shift_range(const struct tsm_shift *s, int64_t *min, int64_t *max)
+{
+    if (s && *min > TSM_TIME_MIN)
+        *min = stored_border(s, *min);
+    if (s && *max < TSM_TIME_MAX)
+        *max = stored_end(s, *max) - 1;
+}
+
+bool tsm_shift_row(const struct tsm_shift *s, int64_t *t)
+{
+    int64_t stored = *t;
+    bool exists = tsm_shift_instant(&s->forward, t);
+    *t -= !exists;
+    if (s->rows != TSM_SHIFT_INTERVALS || !s->drops)
+        return exists || s->rows == TSM_SHIFT_TOTALS;
+    struct tsm_window own = tsm_window_at(&s->stored_grid, stored),
+                      other = counterpart(&s->forward, &s->stored_grid, &s->shown_grid, own);
+    *t = stored == own.start ? other.start : clamp(*t, other.start, other.end - 1);
+    return other.start < other.end;
+}
+
+/* ---- SELECTs --------------------------------------------------------------------------------- */
+
+static bool find_reduction(void *found, const struct tsm_expr *e)
+{
+    enum tsm_function fn = e->kind == TSM_EXPR_CALL ? tsm_function_find(e->u.call.name)
+                                                    : TSM_FUNCTIONS;
+    *(bool *)found |= fn == TSM_FN_INTEGRAL || fn == TSM_FN_SAMPLE ||
+                      (fn != TSM_FUNCTIONS && (tsm_function_row(fn)->kind == TSM_KIND_AGGREGATE ||
+                                               tsm_function_row(fn)->kind == TSM_KIND_SELECTOR));
+    return true;
+}
+
+static enum tsm_shift_rows rows_of(const struct tsm_compiled *c)
+{
+    bool reduces = false;
+    for (size_t i = 0; i < c->nfields; i++)
+        tsm_expr_walk(c->fields[i].expr, find_reduction, &reduces);
+    return !reduces ? TSM_SHIFT_POINTS : c->interval ? TSM_SHIFT_INTERVALS : TSM_SHIFT_TOTALS;
+}
+
+/* The SELECT that gives the rows of c their times: c, or the subquery with the finest rows. */
+static const struct tsm_compiled *maker_of(const struct tsm_compiled *c)
+{
+    const struct tsm_compiled *finest = c;
+    if (rows_of(c) != TSM_SHIFT_POINTS)
+        return c;
+    for (size_t i = 0; i < c->stmt->nsources; i++) {
+        if (!c->subqueries[i])
+            return c;
+        const struct tsm_compiled *m = maker_of(c->subqueries[i]);
+        if (i == 0 || rows_of(m) < rows_of(finest) ||
+            (rows_of(m) == rows_of(finest) && m->interval < finest->interval))
+            finest = m;
+    }
+    return finest;
+}
+
+static const char *fault_of(const struct tsm_compiled *c, const struct tsm_shift_step *step)
+{
+    const struct tsm_zone *zone = step->zone;
+    int64_t offset;
+    if (zone && c->calendar ? !tsm_str_eq(tsm_zone_name(zone), tsm_zone_name(c->calendar))
+                            : zone != c->calendar)
+        return "needs one time zone for its SELECT and the subqueries: put tz() beside it";
+    if (__builtin_sub_overflow(c->months.offset, step->nanoseconds, &offset))
+        return "is too long";
+    if (c->months.length || rows_of(c) != TSM_SHIFT_INTERVALS)
+        return NULL;
+    if (step->months && TSM_DAY % c->interval)
+        return "by months or years needs intervals that are months or divide a day: shift by "
+               "weeks instead, as in shift(52w) or shift(4w)";
+    if (zone && c->interval < TSM_HOUR && TSM_HOUR % c->interval)
+        return "with tz() needs short intervals to divide an hour, as in time(5m)";
+    return NULL;
+}
+
+static void move_grid(struct tsm_compiled *c, const struct tsm_shift_step *step)
+{
+    if (c->months.length) {
+        c->months.shift = (c->months.shift - step->months) % c->months.length;
+        c->months.offset -= step->nanoseconds;
+    } else if (c->interval) {
+        c->offset = floor_mod((__int128)c->offset - step->nanoseconds, c->interval);
+    }
+}
+
+/* Moves c and its subqueries to stored times. end: the shown time at which they end at the latest. */
+static int move_back(struct tsm_compiled *c, const struct tsm_shift *s, int64_t end,
+                     struct tsm_err *err)
+{
+    const char *fault = fault_of(c, &s->forward);
+    if (fault)
+        return tsm_err_set(err, TSM_EQUERY, "shift() %s", fault);
+    c->tmax = clamp(c->tmax, INT64_MIN, end);
+    c->own_tmax = clamp(c->own_tmax, INT64_MIN, end);
+    tsm_shift_range(s, &c->tmin, &c->tmax);
+    tsm_shift_range(s, &c->own_tmin, &c->own_tmax);
+    tsm_shift_range(s, &c->shard_tmin, &c->shard_tmax);
+    move_grid(c, &s->forward);
+    int code = tsm_account_step(err);
+    for (size_t i = 0; i < c->stmt->nsources && !code; i++)
+        if (c->subqueries[i])
+            code = move_back(c->subqueries[i], s, end, err);
+    return code;
+}
+
+static int plan_one(struct tsm_compiled *c, int64_t now, struct tsm_err *err)
+{
+    const struct tsm_compiled *maker = maker_of(c);
+    struct tsm_shift_step step = tsm_shift_step_of(c->stmt, c->calendar);
+    const char *fault = fault_of(maker, &step);
+    if (fault)
+        return tsm_err_set(err, TSM_EQUERY, "shift() %s", fault);
+    struct tsm_shift *s = tsm_arena_alloc(c->arena, sizeof *s);
+    *s = (struct tsm_shift){.shown = *c,
+                            .rows = rows_of(maker),
+                            .shown_grid = *maker,
+                            .stored_grid = *maker,
+                            .drops = step.months || step.zone};
+    if (s->rows == TSM_SHIFT_INTERVALS) /* an interval moves with the day on which it begins */
+        step.day_start = floor_mod(maker->offset, maker->interval);
+    s->forward = s->back = step;
+    s->back.months = -step.months;
+    s->back.nanoseconds = -step.nanoseconds;
+    move_grid(&s->stored_grid, &step);
+    if (s->drops) { /* only the result stage can count the rows for LIMIT */
+        struct tsm_select *unlimited = tsm_arena_alloc(c->arena, sizeof *unlimited);
+        *unlimited = *c->stmt;
+        unlimited->limit = 0;
+        c->stmt = unlimited;
+    }
+    bool open = c->tmax >= TSM_TIME_MAX;
+    s->shown.own_tmax = open ? now : c->own_tmax;
+    c->shown_tmin = c->tmin;
+    c->shift = s;
+    return move_back(c, s, open ? now : TSM_TIME_MAX, err);
+}
+
+int tsm_shift_plan(struct tsm_compiled *c, int64_t now, struct tsm_err *err)
+{
+    int code = c->stmt->shift ? plan_one(c, now, err) : TSM_OK;
+    for (size_t i = 0; i < c->stmt->nsources && !code; i++)
+        if (c->subqueries[i])
+            code = tsm_shift_plan(c->subqueries[i], now, err);
+    return code;
+}
