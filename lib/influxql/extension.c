@@ -27,6 +27,18 @@ const char *tsm_expr_extension(const struct tsm_expr *e)
     return name;
 }
 
+bool tsm_expr_is_aggregate(const struct tsm_expr *e)
+{
+    static const char *const names[] = {
+        "bottom", "count",  "distinct", "first",   "increase", "integral",          "last",
+        "max",    "mean",   "median",   "min",     "mode",     "percentile",        "sample",
+        "spread", "stddev", "sum",      "sum_hll", "top",      "time_weighted_mean"};
+    for (size_t i = 0; e->kind == TSM_EXPR_CALL && i < sizeof names / sizeof *names; i++)
+        if (tsm_expr_is_call(e, names[i]))
+            return true;
+    return false;
+}
+
 bool tsm_expr_rounds_to_digits(const struct tsm_expr *e)
 {
     return tsm_expr_is_call(e, "round") && e->u.call.nargs == 2;

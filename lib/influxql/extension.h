@@ -14,6 +14,8 @@ void tsm_select_walk(const struct tsm_select *s, bool (*visit)(void *ctx, const 
                      void *ctx);
 
 bool tsm_expr_is_call(const struct tsm_expr *e, const char *name);
+/* Whether e calls an aggregate or a selector, whose first argument may be an expression. */
+bool tsm_expr_is_aggregate(const struct tsm_expr *e);
 bool tsm_expr_rounds_to_digits(const struct tsm_expr *e); /* round(x, n) */
 bool tsm_expr_has_date_part(const struct tsm_expr *e);    /* NULL is allowed */
 /* The string or regular expression that e compares date_part() with; NULL: it does not. */

@@ -1,6 +1,7 @@
 /* influxql/parser_expr.c: parses InfluxQL expressions, including IN and BETWEEN. */
 #include "base/alloc.h"
 #include "base/num.h"
+#include "influxql/extension.h"
 #include "influxql/parser_impl.h"
 #include "influxql/short_form.h"
 
@@ -128,7 +129,10 @@ static int parse_call(struct tsm_parser *p, struct tsm_str name, struct tsm_expr
                     return TSM_OK;
                 tsm_parser_back(p);
             }
+            bool in_condition = p->in_condition;
+            p->in_condition = in_condition || (n == 0 && tsm_expr_is_aggregate(e));
             rc = tsm_parser_expr(p, &arg);
+            p->in_condition = in_condition;
         }
         if (rc != TSM_OK)
             break;
@@ -479,8 +483,8 @@ static int parse_term(struct tsm_parser *p, struct tsm_expr **e)
             p, "there is no IS NULL or IS NOT NULL: for a tag write host = '' or host != ''; any "
                "comparison of a field leaves out the rows without it, and nothing selects them");
     if (begins_case(p, *e))
-        return tsm_parser_error(p, "there is no CASE: write one SELECT with a WHERE for each case; "
-                                   "FULL JOIN puts them side by side");
+        return tsm_parser_error(p, "there is no CASE: in an aggregate a comparison is 0 or 1, as in "
+                                   "sum(w * (w > 0)); or write a SELECT for each case");
     return TSM_OK;
 }
 

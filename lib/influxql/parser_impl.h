@@ -11,7 +11,7 @@ struct tsm_parser {
     struct tsm_err *err;
     unsigned depth;
     const struct tsm_bindings *bindings; /* values of $name, or NULL */
-    bool in_condition;                   /* of WHERE or HAVING */
+    bool in_condition;                   /* of WHERE, HAVING or an aggregate's argument */
     size_t time_ranges;                  /* how often time BETWEEN has been read */
     size_t repeated;                     /* bytes of text that short forms have added */
 };

@@ -1,5 +1,6 @@
 /* influxql/parser_select.c: SELECT, and the clauses that other statements share with it. */
 #include "base/alloc.h"
+#include "influxql/extension.h"
 #include "influxql/parser_impl.h"
 #include "sys/zone_file.h"
 
@@ -375,10 +376,16 @@ static int parse_join(struct tsm_parser *p, struct tsm_select *s)
 
 /* ---- SELECT ---------------------------------------------------------------------------------- */
 
-/* Remembers the last comparison or logical operator that is not below another one. */
+/* Remembers the last comparison or logical operator that is not below another one, or in the
+ * first argument of an aggregate. */
 static bool find_condition(void *ctx, const struct tsm_expr *e)
 {
     enum tsm_token *bad = ctx;
+    if (tsm_expr_is_aggregate(e)) {
+        for (size_t i = 1; i < e->u.call.nargs; i++)
+            tsm_expr_walk(e->u.call.args[i], find_condition, bad);
+        return false;
+    }
     if (e->kind != TSM_EXPR_BINARY || e->u.binary.op < TSM_TOK_AND)
         return true;
     *bad = e->u.binary.op;

@@ -222,6 +222,27 @@ split() {
     holds 2 m '1.26 2'
 }
 
+@test "a group of 0.5.0 gives rows for expressions that it does not know" {
+    need_release 0.5.0
+    two_groups "$old"
+    put 204 2 '' 'm v=-2,ok=true 1' 'm v=3,ok=true 2' 'm v=4,ok=false 3'
+    holds 2 '(SELECT sum(v * v) AS v FROM m)' 29
+    holds 2 '(SELECT sum(v * (v > 0)) AS v FROM m)' 7
+    holds 2 '(SELECT sum(v * ok) AS v FROM m)' 1
+    holds 2 '(SELECT sum(least(v, 0)) AS v FROM m)' -2
+    holds 2 '(SELECT increase(v > 0) AS v FROM m WHERE time >= 2s)' 1
+    fails 2 'SELECT sum(v * v) FROM m WHERE least(v, 0) < 0' 'after 0.5.0'
+    fails 2 'DELETE FROM m WHERE least(v, 0) < 0' 'after 0.5.0'
+    holds 2 m '-2 3 4'
+}
+
+@test "both groups compute expressions in aggregates" {
+    split
+    put 204 2 '' "$(hosts v=-1 2)" "$(hosts v=3 4)"
+    holds 2 "(SELECT sum(least(v, 2) * (host != 'h1')) AS v FROM s WHERE greatest(v, 0) < 9)" 11
+    holds 2 '(SELECT time_weighted_mean(v > 0) AS v FROM s WHERE time >= 3s AND time < 7s)' 0.75
+}
+
 @test "round() with digits chooses rows in both groups" {
     split
     put 204 2 '' "$(hosts v=1.26 2)" "$(hosts v=1.24 3)"

@@ -5,8 +5,10 @@
 #include "base/names.h"
 #include "influxql/extension.h"
 #include "meta/used_fields.h"
+#include "meta/level.h"
 #include "query/change/delete_check.h"
 #include "query/change/delete_typos.h"
+#include "query/expr/feature.h"
 #include "query/expr/reduce.h"
 #include "query/plan/tag_filter.h"
 #include "base/banned.h"
@@ -354,6 +356,9 @@ static int plan(struct planner *k, const struct tsm_statement *st, struct tsm_er
         has_term(k, reduced, note_fragile);
         return plan_rows(k, err);
     }
+    /* This condition would be logged as text, which older members evaluate differently. */
+    if (!k->fields.n && tsm_expr_feature(computed).level >= TSM_LEVEL_EXPRESSIONS)
+        return tsm_err_set(err, TSM_EQUERY, "to delete, least() and greatest() need a field");
     p->nparts = 0;
     p->why_no_fields = deletes ? p->why_no_fields : NULL;
     return k->fields.n ? tsm_err_set(err, TSM_EQUERY, TSM_DELETE_NO_FIELDS ": use DELETE")

@@ -86,7 +86,7 @@ struct tsm_calculator *tsm_calculator_new(const struct tsm_run *r)
     c->columns = tsm_arena_calloc(&c->arena, (f->n + 1) * sizeof *c->columns);
     c->cells = tsm_arena_calloc(&c->arena, (f->n + 1) * sizeof *c->cells);
     for (size_t i = 0; i < f->n; i++) {
-        c->columns[i].program = tsm_program_new(&c->arena, f->items[i].expr, TSM_RULES_SELECT,
+        c->columns[i].program = tsm_program_new(&c->arena, f->items[i].expr, TSM_RULES_ARGUMENT,
                                                 tsm_row_input, r->plan);
         c->columns[i].space = tsm_program_space_new();
         c->columns[i].wanted = find_wanted(r, i);

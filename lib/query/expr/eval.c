@@ -27,6 +27,7 @@ enum step {
     STEP_ABS,   /* of integers */
     STEP_ROUND, /* to digits */
     STEP_DATE_PART,
+    STEP_TAG, /* makes missing values empty */
     STEP_FIXED
 };
 
@@ -172,7 +173,8 @@ static struct tsm_expr_program *numbers(struct builder *b, enum tsm_token op,
     bool bits = op == TSM_TOK_BITWISE_AND || op == TSM_TOK_BITWISE_OR || op == TSM_TOK_BITWISE_XOR;
     if (bits && type == TSM_FLOAT)
         return mismatch(b, op);
-    if (op == TSM_TOK_DIV && b->rules == TSM_RULES_SELECT && type == TSM_INTEGER)
+    if (op == TSM_TOK_DIV && type == TSM_INTEGER &&
+        (b->rules == TSM_RULES_SELECT || b->rules == TSM_RULES_ARGUMENT))
         type = TSM_FLOAT;
     bool compare = compares(op);
     if (!compare && !bits && op != TSM_TOK_ADD && op != TSM_TOK_SUB && op != TSM_TOK_MUL &&
@@ -192,10 +194,36 @@ static struct tsm_expr_program *numbers(struct builder *b, enum tsm_token op,
 
 static struct tsm_expr_program *build(struct builder *b, const struct tsm_expr *e);
 
+static struct tsm_expr_program *as_number(struct builder *b, struct tsm_expr_program *p)
+{
+    return b->rules == TSM_RULES_ARGUMENT && p->type == TSM_BOOLEAN ? cast(b, p, TSM_INTEGER) : p;
+}
+
+/* logical: the operand is one of AND or OR. */
+static struct tsm_expr_program *operand(struct builder *b, const struct tsm_expr *e, bool logical)
+{
+    struct tsm_expr_program *p = build(b, e);
+    if (b->rules != TSM_RULES_ARGUMENT)
+        return p;
+    if (e->kind == TSM_EXPR_VAR && e->u.var.type == TSM_DATA_TAG && p->type == TSM_STRING) {
+        struct tsm_expr_program *tag = node(b, STEP_TAG, TSM_STRING);
+        tag->lhs = p;
+        return tag;
+    }
+    if (logical && tsm_type_is_number(p->type))
+        return numbers(b, TSM_TOK_NEQ, p, node(b, STEP_CONSTANT, p->type));
+    return logical ? p : as_number(b, p);
+}
+
 static struct tsm_expr_program *build_binary(struct builder *b, const struct tsm_expr *e)
 {
     enum tsm_token op = e->u.binary.op;
-    struct tsm_expr_program *l = build(b, e->u.binary.lhs), *r = build(b, e->u.binary.rhs);
+    bool logical = op == TSM_TOK_AND || op == TSM_TOK_OR;
+    struct tsm_expr_program *l = operand(b, e->u.binary.lhs, logical);
+    struct tsm_expr_program *r = operand(b, e->u.binary.rhs, logical);
+    if (b->rules == TSM_RULES_ARGUMENT &&
+        (l->type == TSM_NONE || (r->type == TSM_NONE && r->step != STEP_REGEX)))
+        return fixed(b, TSM_NONE, false);
     /* Beside a boolean, something without a value counts as false. */
     if (l->type == TSM_NONE && r->type == TSM_BOOLEAN) {
         struct tsm_expr_program *nothing = l;
@@ -263,11 +291,11 @@ static struct tsm_expr_program *build_math(struct builder *b, enum tsm_function 
     size_t n = tsm_math_args(fn);
     int digits;
     if (tsm_round_digits(e, &digits))
-        return build_round(b, build(b, e->u.call.args[0]), digits);
+        return build_round(b, operand(b, e->u.call.args[0], false), digits);
     if (e->u.call.nargs != n)
         return fixed(b, TSM_NONE, false);
     for (size_t i = 0; i < n; i++) {
-        args[i] = build(b, e->u.call.args[i]);
+        args[i] = operand(b, e->u.call.args[i], false);
         if (!tsm_type_is_number(args[i]->type))
             return fixed(b, TSM_NONE, false);
     }
@@ -278,9 +306,11 @@ static struct tsm_expr_program *build_math(struct builder *b, enum tsm_function 
         p->lhs = args[0];
         return p;
     }
-    struct tsm_expr_program *x = cast(b, args[0], TSM_FLOAT);
-    struct tsm_expr_program *y = args[1] ? cast(b, args[1], TSM_FLOAT) : NULL;
-    struct tsm_expr_program *p = node(b, STEP_MATH, TSM_FLOAT);
+    bool same = tsm_math_chooses(fn) && args[1] && args[0]->type == args[1]->type;
+    enum tsm_type type = same ? args[0]->type : TSM_FLOAT;
+    struct tsm_expr_program *x = cast(b, args[0], type);
+    struct tsm_expr_program *y = args[1] ? cast(b, args[1], type) : NULL;
+    struct tsm_expr_program *p = node(b, STEP_MATH, type);
     p->math = fn;
     p->lhs = x;
     p->rhs = y;
@@ -350,6 +380,7 @@ struct tsm_expr_program *tsm_program_new(struct tsm_arena *a, const struct tsm_e
 {
     struct builder b = {a, rules, input_of, ctx, 0, TSM_OK};
     struct tsm_expr_program *p = build(&b, e);
+    p = p->step == STEP_INPUT ? p : as_number(&b, p);
     p->stopped = b.stopped;
     p->nodes = b.nodes;
     return p;
@@ -613,7 +644,7 @@ static void arithmetic(const struct tsm_expr_program *p, struct tsm_cells x, str
     }
 }
 
-/* Converts integers to floats, or signed to unsigned (the bits stay the same). */
+/* Converts booleans to integers, integers to floats, or signed to unsigned (with the same bits). */
 static void convert(const struct tsm_expr_program *p, struct tsm_cells x, size_t n, void *data)
 {
     if (p->type == TSM_UNSIGNED) {
@@ -621,7 +652,10 @@ static void convert(const struct tsm_expr_program *p, struct tsm_cells x, size_t
         return;
     }
     double *out = data;
-    if (p->lhs->type == TSM_INTEGER)
+    if (p->lhs->type == TSM_BOOLEAN)
+        for (size_t i = 0; i < n; i++)
+            ((int64_t *)data)[i] = x.v.b[i] != 0;
+    else if (p->lhs->type == TSM_INTEGER)
         for (size_t i = 0; i < n; i++)
             out[i] = (double)x.v.i[i];
     else
@@ -653,6 +687,11 @@ static const int64_t *date_parts(struct run *r, const struct tsm_expr_program *p
     int64_t *out = room(r, p, r->n);
     tsm_date_parts(p->zone, p->part, r->times, r->n, out);
     return out;
+}
+
+static bool may_be_nan(const struct tsm_expr_program *p)
+{
+    return p && p->type == TSM_FLOAT && p->step != STEP_INPUT && p->step != STEP_CONSTANT;
 }
 
 static const uint8_t one_null = 1;
@@ -699,7 +738,14 @@ static int run(struct run *r, const struct tsm_expr_program *p, struct tsm_cells
         out->nulls = x.nulls;
         return TSM_OK;
     }
-    if (p->step == STEP_ALONE || (p->step == STEP_LOGIC && p->rules != TSM_RULES_FIELDS)) {
+    if (p->step == STEP_TAG) {
+        for (size_t i = 0; i < n; i++)
+            ((struct tsm_str *)data)[i] = x.nulls && x.nulls[i] ? TSM_STR("") : x.v.s[i];
+        return TSM_OK;
+    }
+    bool argument = p->rules == TSM_RULES_ARGUMENT;
+    if (p->step == STEP_ALONE ||
+        (p->step == STEP_LOGIC && p->rules != TSM_RULES_FIELDS && !argument)) {
         uint8_t *missing = null_room(r, p, n);
         logic_with_missing(p, &x, &y, n, data, missing);
         out->nulls = missing;
@@ -710,6 +756,8 @@ static int run(struct run *r, const struct tsm_expr_program *p, struct tsm_cells
     if (single) {
         if (p->step == STEP_ARITHMETIC)
             arithmetic(p, x, y, n, data);
+        else if (p->step == STEP_MATH && p->type != TSM_FLOAT)
+            tsm_math_choose(p->math, &x, &y, n, data);
         else if (p->step == STEP_MATH)
             tsm_math_apply(p->math, x.v.f, x.constant, y.v.f, y.constant, n, data);
         else if (p->step == STEP_ROUND)
@@ -730,6 +778,14 @@ static int run(struct run *r, const struct tsm_expr_program *p, struct tsm_cells
     if (nulls)
         for (size_t i = 0; i < n; i++)
             result[i] &= !nulls[i];
+    out->nulls = argument ? nulls : NULL;
+    if (argument && (may_be_nan(p->lhs) || may_be_nan(p->rhs))) {
+        uint8_t *missing = null_room(r, p, n);
+        for (size_t i = 0; i < n; i++)
+            missing[i] = (nulls && nulls[i]) ||
+                         isunordered(x.v.f[x.constant ? 0 : i], y.v.f[y.constant ? 0 : i]);
+        out->nulls = missing;
+    }
     return code;
 }
 

@@ -28,6 +28,9 @@ enum tsm_rules {
     TSM_RULES_SUBQUERY,
     /* the select list: as for a subquery, and the quotient of two integers is a float */
     TSM_RULES_SELECT,
+    /* The argument of an aggregate: arithmetic as in the select list, but comparisons and boolean
+     * operands are the integers 0 and 1. A missing field gives null; a missing tag is empty. */
+    TSM_RULES_ARGUMENT,
 };
 
 /* Compiles e. Its variables are inputs. So are its calls, except for mathematical functions

@@ -39,8 +39,28 @@ struct tsm_feature tsm_expr_feature(const struct tsm_expr *e)
     return f;
 }
 
+static bool check_argument(void *f, const struct tsm_expr *e)
+{
+    if (e->kind == TSM_EXPR_BINARY || tsm_expr_is_math(e))
+        need(f, TSM_LEVEL_EXPRESSIONS, "an expression in an aggregate", "");
+    return true;
+}
+
+static bool check_aggregate(void *f, const struct tsm_expr *e)
+{
+    if (!tsm_expr_is_aggregate(e) || !e->u.call.nargs)
+        return true;
+    tsm_expr_walk(e->u.call.args[0], check_argument, f);
+    return false;
+}
+
 static void check_clauses(struct tsm_feature *f, const struct tsm_select *s)
 {
+    for (size_t i = 0; i < s->nfields; i++)
+        tsm_expr_walk(s->fields[i].expr, check_aggregate, f);
+    tsm_expr_walk(s->having, check_aggregate, f);
+    for (size_t i = 0; i < s->nkeys; i++)
+        tsm_expr_walk(s->keys[i].expr, check_aggregate, f);
     if (s->shift)
         need(f, TSM_LEVEL_EXPRESSIONS, "shift()", "");
     for (size_t i = 0; i < s->nfields; i++)

@@ -144,6 +144,10 @@ const struct tsm_function_row tsm_function_table[TSM_FUNCTIONS] = {
     MATH(FLOOR, "floor"),
     MATH(CEIL, "ceil"),
     MATH(ROUND, "round"),
+    [TSM_FN_LEAST] = {"least", TSM_KIND_MATH, TSM_ARGS_MATH_TWO, TSM_RESULT_SAME, NUMBERS,
+                      .level = TSM_LEVEL_EXPRESSIONS},
+    [TSM_FN_GREATEST] = {"greatest", TSM_KIND_MATH, TSM_ARGS_MATH_TWO, TSM_RESULT_SAME, NUMBERS,
+                         .level = TSM_LEVEL_EXPRESSIONS},
 };
 
 enum tsm_function tsm_function_find(struct tsm_str name)

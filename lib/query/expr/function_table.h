@@ -75,6 +75,8 @@ enum tsm_function {
     TSM_FN_COUNT_HLL, /* a transform */
     TSM_FN_INCREASE,  /* this and the next: query/plan/meter.h */
     TSM_FN_TIME_WEIGHTED_MEAN,
+    TSM_FN_LEAST, /* this and the next are mathematical functions */
+    TSM_FN_GREATEST,
     TSM_FUNCTIONS
 };
 

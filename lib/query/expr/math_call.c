@@ -6,6 +6,17 @@
 #include "query/expr/math.h"
 #include "base/banned.h"
 
+/* Unlike fmin() and fmax(), these pass on a NaN, which stands for null. */
+static double least(double x, double y)
+{
+    return x < y || isnan(x) ? x : y;
+}
+
+static double greatest(double x, double y)
+{
+    return x > y || isnan(x) ? x : y;
+}
+
 static const struct {
     double (*one)(double x);
     double (*two)(double x, double y);
@@ -19,6 +30,8 @@ static const struct {
     [TSM_FN_COS] = {tsm_math_cos, NULL},
     [TSM_FN_EXP] = {tsm_math_exp, NULL},
     [TSM_FN_FLOOR] = {floor, NULL},
+    [TSM_FN_GREATEST] = {NULL, greatest},
+    [TSM_FN_LEAST] = {NULL, least},
     [TSM_FN_LN] = {tsm_math_log, NULL},
     [TSM_FN_LOG10] = {tsm_math_log10, NULL},
     [TSM_FN_LOG2] = {tsm_math_log2, NULL},
@@ -37,6 +50,21 @@ size_t tsm_math_args(enum tsm_function fn)
 bool tsm_math_keeps_type(enum tsm_function fn)
 {
     return fn == TSM_FN_ABS || fn == TSM_FN_CEIL || fn == TSM_FN_FLOOR || fn == TSM_FN_ROUND;
+}
+
+bool tsm_math_chooses(enum tsm_function fn)
+{
+    return fn == TSM_FN_LEAST || fn == TSM_FN_GREATEST;
+}
+
+void tsm_math_choose(enum tsm_function fn, const struct tsm_cells *x, const struct tsm_cells *y,
+                     size_t n, uint64_t *out)
+{
+    for (size_t i = 0; i < n; i++) {
+        uint64_t a = x->v.u[x->constant ? 0 : i], b = y->v.u[y->constant ? 0 : i];
+        bool less = x->type == TSM_INTEGER ? (int64_t)a < (int64_t)b : a < b;
+        out[i] = less == (fn == TSM_FN_LEAST) ? a : b;
+    }
 }
 
 /* Functions that the processor has an instruction for have their own loops. */

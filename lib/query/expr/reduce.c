@@ -481,6 +481,12 @@ static struct tsm_expr *fold_call(const struct folder *k, const struct tsm_expr 
                    ? make_int(k->a, TSM_EXPR_INTEGER, wrap_sub(0, first->u.integer))
                    : tsm_expr_copy(k->a, first);
     }
+    const struct tsm_expr *last = e->u.call.args[e->u.call.nargs - 1];
+    if (tsm_math_chooses(fn) && first->kind == last->kind && first->kind != TSM_EXPR_NUMBER) {
+        bool less = first->kind == TSM_EXPR_INTEGER ? first->u.integer < last->u.integer
+                                                    : first->u.uinteger < last->u.uinteger;
+        return tsm_expr_copy(k->a, less == (fn == TSM_FN_LEAST) ? first : last);
+    }
     tsm_math_apply(fn, &args[0], true, &args[1], true, 1, &result);
     return make_number(k->a, result);
 }

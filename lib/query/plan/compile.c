@@ -10,6 +10,7 @@
 #include "query/expr/calendar_call.h"
 #include "query/expr/feature.h"
 #include "query/expr/reduce.h"
+#include "query/plan/computed.h"
 #include "query/plan/terms.h"
 #include "base/banned.h"
 
@@ -175,6 +176,8 @@ static int compile_fields(struct tsm_compiler *k)
         if (!code)
             code = tsm_calendar_check(e, k->err);
         if (!code)
+            code = tsm_computed_extract(k, e);
+        if (!code)
             code = tsm_compile_expr(k, e);
         if (code)
             return code;
@@ -293,7 +296,7 @@ static int compile_rest(struct tsm_compiler *k)
     if (!code && tsm_expr_has(k->c->condition, TSM_EXPR_DATE_PART) && reads_timeless_rows(k->c))
         return FAIL(k, "the rows of the subquery have no time for date_part(): move the condition "
                        "into it, or give it intervals, as in GROUP BY time(1h)");
-    return code;
+    return code ? code : tsm_computed_insert(k);
 }
 
 /* A strict statement has one zone, unless a subquery names its own. */

@@ -54,6 +54,8 @@ struct tsm_compiled {
     bool descending;
     /* without mathematical functions; calls inside other calls are counted, too */
     size_t ncalls;
+    /* In the hidden subquery of computed.h, the number of fields before its wildcards; else 0. */
+    size_t computed;
     struct tsm_compiled **subqueries; /* per source; NULL: the source is no subquery */
     /* Of shift(), or NULL. Once it is set, the times above are stored times: exec/shift_plan.h. */
     const struct tsm_shift *shift;

@@ -10,6 +10,7 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "influxql/short_form.h"
+#include "query/expr/math_call.h"
 #include "query/expr/reduce.h"
 #include "query/expr/round.h"
 #include "base/banned.h"
@@ -394,7 +395,7 @@ int tsm_compile_condition(struct tsm_compiler *k, const struct tsm_expr *e)
     if (!tsm_expr_is_math(e))
         return FAIL(k, "invalid function call in condition: %s", tsm_compile_text(k, e));
     enum tsm_function fn = tsm_function_find(e->u.call.name);
-    size_t expected = fn == TSM_FN_ATAN2 || fn == TSM_FN_POW ? 2 : 1; /* of log(), too */
+    size_t expected = fn == TSM_FN_LOG ? 1 : tsm_math_args(fn); /* as in influxd */
     if (e->u.call.nargs != expected && !tsm_expr_rounds_to_digits(e))
         return FAIL(k, "invalid number of arguments for %s, expected %zu, got %zu",
                     tsm_function_name(fn), expected, e->u.call.nargs);

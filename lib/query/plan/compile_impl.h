@@ -14,6 +14,8 @@ struct tsm_compiler {
     /* the name of a call of top() or bottom(); NULL: there has been none */
     const char *top_or_bottom;
     int64_t extra_intervals; /* intervals that are read before the time range */
+    /* the expressions in aggregates (computed.h), or NULL */
+    struct tsm_computed_column *computed;
 };
 
 #define TSM_COMPILE_FAIL(k, ...) tsm_err_set((k)->err, TSM_EQUERY, __VA_ARGS__)

@@ -9,6 +9,7 @@
 #include "query/expr/calendar_call.h"
 #include "query/expr/reduce.h"
 #include "query/expr/round.h"
+#include "query/plan/computed.h"
 #include "base/banned.h"
 
 struct calls {
@@ -49,6 +50,7 @@ static struct tsm_expr *compile_clause(struct calls *calls, const struct tsm_exp
     struct tsm_expr *reduced = tsm_reduce_in(c->arena, e, c->calendar);
     calls->sorted_by = sorts ? reduced : NULL;
     calls->code = calls->code ? calls->code : tsm_calendar_check(reduced, calls->k->err);
+    calls->code = calls->code ? calls->code : tsm_computed_extract(calls->k, reduced);
     tsm_expr_walk(reduced, visit, calls);
     return reduced;
 }

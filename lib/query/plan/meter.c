@@ -7,6 +7,7 @@
 
 #include "base/time.h"
 #include "query/plan/shift_time.h"
+#include "query/plan/computed.h"
 #include "query/plan/terms.h"
 #include "base/banned.h"
 
@@ -160,12 +161,13 @@ int tsm_meter_compile(const struct tsm_compiled *c, struct tsm_meter *m, struct 
     if (m->fn != TSM_FN_INCREASE && m->type != TSM_DATA_BOOLEAN)
         m->type = TSM_DATA_FLOAT;
     *out = tsm_compiled_hidden(c, TSM_METER_COLUMN, TSM_DATA_FLOAT);
+    tsm_computed_narrow(out, m->field);
     out->meter = m;
     out->interval = c->interval;
     out->offset = c->offset;
     out->months = c->months;
     out->looks_back = m->fn != TSM_FN_INTEGRAL;
-    rewrite(&k, out, (struct place){true, out->looks_back && tsm_compiled_nests(c), true});
+    rewrite(&k, out, (struct place){true, out->looks_back && tsm_compiled_nests(out), true});
     out->own_tmax = k.end;
     m->when = tsm_terms_join(&k.when, k.a);
     m->carry = c->carry && !c->nparts;

@@ -394,6 +394,7 @@ static int make_columns(struct tsm_shaper *k)
         struct tsm_out_column *col = &s->columns[i + 1];
         const struct tsm_expr *e = tsm_expr_bare(k->fields[i].expr);
         col->input = SIZE_MAX;
+        col->extra = col->extra || i < k->c->computed;
         col->expr = k->fields[i].expr;
         col->name = tsm_field_name(k->a, &k->fields[i]);
         code = code ? code : tsm_shape_check_type(k, k->fields[i].expr, &col->data);
@@ -408,7 +409,8 @@ static int make_columns(struct tsm_shaper *k)
                 s->heads[i + 1].role = e->u.var.type == TSM_DATA_TAG ? TSM_ROLE_TAG
                                                                      : TSM_ROLE_FIELD;
         } else {
-            col->program = tsm_program_new(k->a, e, TSM_RULES_SELECT, input_of, k);
+            enum tsm_rules rules = k->c->computed ? TSM_RULES_ARGUMENT : TSM_RULES_SELECT;
+            col->program = tsm_program_new(k->a, e, rules, input_of, k);
             col->type = tsm_program_type(col->program);
             /* influxd takes n / 2 for an integer, and cuts off the fraction for an outer query */
             if (k->c->strict && col->type == TSM_FLOAT)

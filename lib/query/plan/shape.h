@@ -78,7 +78,7 @@ struct tsm_out_column {
     /* the name by which an outer query finds this column; that of head before it was made unique */
     struct tsm_str name;
     enum tsm_data_type data; /* the type that influxql gives it */
-    bool extra;              /* the column is for a tag that top() or bottom() names */
+    bool extra;              /* wildcards skip it: a tag that top() names, or see computed.h */
     enum tsm_type type;
     size_t input;                           /* SIZE_MAX: see program */
     const struct tsm_expr_program *program; /* arithmetic, or NULL */

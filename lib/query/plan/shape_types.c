@@ -5,6 +5,7 @@
 
 #include "influxql/short_form.h"
 #include "query/expr/math_call.h"
+#include "query/plan/computed.h"
 #include "base/banned.h"
 
 void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
@@ -123,6 +124,8 @@ static int check_call(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_d
     if (!row)
         return TSM_OK;
     *type = tsm_function_row_gives(row, first);
+    if (tsm_math_chooses(fn) && first != second)
+        *type = TSM_DATA_FLOAT;
     if (row->kind != TSM_KIND_MATH || first != TSM_DATA_UNKNOWN)
         return TSM_OK;
     if (tsm_math_keeps_type(fn))
@@ -204,6 +207,8 @@ static int find_type(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_da
 
 int tsm_shape_check_type(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_data_type *type)
 {
+    if (k->c->computed && e->kind != TSM_EXPR_VAR)
+        return tsm_computed_type(e, type, k->err);
     int code = find_type(k, e, type);
     if (code && k->inner) {
         *type = TSM_DATA_UNKNOWN;

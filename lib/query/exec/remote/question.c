@@ -18,6 +18,8 @@
 
 enum { VERSION = 3 };
 enum { ASK_FORMULAS = TSM_ASK_STATES + 1 }; /* states for an outer SELECT; 0.4.0 refuses them */
+/* Precedes an expression to which 0.5.0 would give other values, so that it refuses the request. */
+enum { NEWER_EXPRESSION = TSM_EXPR_DATE_PART + 3 };
 _Static_assert(TSM_TOK_ADD == 16 && TSM_TOK_GTE == 33, "released programs use these numbers");
 
 struct owned_regex {
@@ -223,7 +225,11 @@ static struct tsm_expr *expression(struct packer *p, struct tsm_expr *e)
     /* 0.4.0 would take round(x, n) for null. It refuses this kind. */
     const unsigned newer_call = TSM_EXPR_DATE_PART + 2;
     uint64_t kind = !e ? 0 : tsm_expr_rounds_to_digits(e) ? newer_call : e->kind + 1u;
-    kind = number(p, kind, newer_call);
+    if (p->out && e && (tsm_expr_is_call(e, "least") || tsm_expr_is_call(e, "greatest")))
+        tsm_pack_number(p->out, NEWER_EXPRESSION);
+    do
+        kind = number(p, kind, NEWER_EXPRESSION);
+    while (kind == NEWER_EXPRESSION);
     kind = kind == newer_call ? TSM_EXPR_CALL + 1 : kind;
     if (kind == 0 || p->bad || p->depth > TSM_PARSE_HEIGHT) {
         p->bad = p->bad || kind != 0;
@@ -419,6 +425,21 @@ static void meter(struct packer *p, struct tsm_run *r)
              (m->when && !is_complete(m->when));
 }
 
+static bool find_boolean(void *found, const struct tsm_expr *e)
+{
+    *(bool *)found |= e->kind == TSM_EXPR_BOOLEAN ||
+                      (e->kind == TSM_EXPR_BINARY && e->u.binary.op >= TSM_TOK_AND) ||
+                      (e->kind == TSM_EXPR_VAR && e->u.var.type == TSM_DATA_BOOLEAN);
+    return true;
+}
+
+static bool counts_booleans(const struct tsm_expr *formula)
+{
+    bool found = false;
+    tsm_expr_walk(formula, find_boolean, &found);
+    return found && tsm_expr_bare(formula)->kind != TSM_EXPR_VAR;
+}
+
 static void formulas(struct packer *p, struct tsm_run *r)
 {
     const struct tsm_shape *s = r->shape;
@@ -431,6 +452,8 @@ static void formulas(struct packer *p, struct tsm_run *r)
     for (size_t i = 0; i < f->n && !p->bad; i++) {
         struct tsm_formula *x = &f->items[i];
         x->name = text(p, x->name);
+        if (p->out && counts_booleans(x->expr))
+            tsm_pack_number(p->out, NEWER_EXPRESSION);
         x->expr = expression(p, x->expr);
         x->type = (enum tsm_type)number(p, x->type, TSM_TYPES - 1);
         p->bad = p->bad || !is_complete(x->expr);

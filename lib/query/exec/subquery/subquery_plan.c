@@ -34,7 +34,9 @@ static const struct tsm_out_column *find_column(const struct tsm_run *b, struct 
 static bool note_field(void *ctx, const struct tsm_expr *e)
 {
     struct planner *k = ctx;
-    if (e->kind == TSM_EXPR_VAR) {
+    if (e->kind == TSM_EXPR_VAR && e->u.var.type == TSM_DATA_TAG && k->b->c->computed) {
+        tsm_plan_tag(k->f->plan, e->u.var.name);
+    } else if (e->kind == TSM_EXPR_VAR) {
         k->field = tsm_plan_find_field(k->f->plan, e->u.var.name, e->u.var.type);
         k->refused = k->refused || k->field == SIZE_MAX;
     }

@@ -1,0 +1,322 @@
+/* query/plan/computed.c: moves the expressions in aggregates to a subquery, and checks them. */
+#include "query/plan/computed.h"
+
+#include "base/account.h"
+#include "base/alloc.h"
+#include "base/names.h"
+#include "query/expr/math_call.h"
+#include "query/plan/compile_impl.h"
+#include "query/plan/terms.h"
+#include "base/banned.h"
+
+struct tsm_computed_column {
+    struct tsm_select_field field;
+    struct tsm_computed_column *next;
+};
+
+struct rewriter {
+    struct tsm_compiler *k;
+    struct tsm_select_field *fields; /* of the hidden subquery */
+    size_t n, cap;
+    struct tsm_name_set names; /* of those fields */
+    struct tsm_terms wildcards;
+    int code;
+};
+
+/* ---- arguments ------------------------------------------------------------------------------- */
+
+static bool matches_regex(const struct tsm_expr *e)
+{
+    return e->kind == TSM_EXPR_BINARY &&
+           (e->u.binary.op == TSM_TOK_EQREGEX || e->u.binary.op == TSM_TOK_NEQREGEX);
+}
+
+static bool find_non_value(void *found, const struct tsm_expr *e)
+{
+    if (matches_regex(e)) {
+        tsm_expr_walk(e->u.binary.lhs, find_non_value, found);
+        return false;
+    }
+    *(bool *)found |= e->kind == TSM_EXPR_WILDCARD || e->kind == TSM_EXPR_REGEX ||
+                      e->kind == TSM_EXPR_DISTINCT || tsm_expr_is_time(e) ||
+                      (e->kind == TSM_EXPR_CALL && !tsm_expr_is_math(e));
+    return true;
+}
+
+static bool is_row_expression(const struct tsm_expr *e)
+{
+    bool non_value = false;
+    tsm_expr_walk(e, find_non_value, &non_value);
+    return !non_value && e->kind != TSM_EXPR_VAR && tsm_expr_has(e, TSM_EXPR_VAR);
+}
+
+/* Replaces a call's first argument by a column. Its name is the argument's text and a line break,
+ * which no field has. So equal arguments share a column. */
+static struct tsm_select_field take_argument(struct tsm_arena *a, const struct tsm_expr *call)
+{
+    struct tsm_expr **arg = call->u.call.args;
+    struct tsm_buf text = {0};
+    tsm_expr_print_again(&text, tsm_expr_bare(*arg));
+    tsm_buf_byte(&text, '\n');
+    struct tsm_select_field f = {.expr = *arg, .alias = tsm_arena_str(a, tsm_buf_view(&text))};
+    tsm_buf_release(&text);
+    *arg = tsm_expr_new(a, TSM_EXPR_VAR);
+    (*arg)->u.var.name = f.alias;
+    return f;
+}
+
+static bool extract(void *ctx, const struct tsm_expr *e)
+{
+    struct rewriter *w = ctx;
+    if (w->code || !tsm_expr_is_aggregate(e) || !e->u.call.nargs ||
+        !is_row_expression(e->u.call.args[0]))
+        return !w->code;
+    struct tsm_compiler apart = *w->k; /* the argument's fields do not stand beside the call */
+    w->code = tsm_compile_expr(&apart, e->u.call.args[0]);
+    struct tsm_computed_column *column = tsm_arena_alloc(w->k->c->arena, sizeof *column);
+    *column = (struct tsm_computed_column){take_argument(w->k->c->arena, e), w->k->computed};
+    w->k->computed = column;
+    return false;
+}
+
+int tsm_computed_extract(struct tsm_compiler *k, struct tsm_expr *e)
+{
+    struct rewriter w = {.k = k};
+    tsm_expr_walk(e, extract, &w);
+    return w.code;
+}
+
+/* ---- the subquery ---------------------------------------------------------------------------- */
+
+static void append(struct rewriter *w, struct tsm_select_field f)
+{
+    TSM_GROW(w->fields, w->n + 1, w->cap);
+    w->fields[w->n++] = f;
+}
+
+/* f is a computed column with an alias, or a variable without one. */
+static void add_column(struct rewriter *w, struct tsm_select_field f)
+{
+    struct tsm_str name = f.alias.n ? f.alias : f.expr->u.var.name;
+    size_t i = tsm_name_set_add(&w->names, name, 0);
+    if (i >= w->n)
+        append(w, f);
+    else if (!f.alias.n && !w->fields[i].alias.n &&
+             w->fields[i].expr->u.var.type != f.expr->u.var.type)
+        w->code = TSM_COMPILE_FAIL(w->k, "beside a function of an expression, %.*s takes one cast",
+                                   (int)name.n, name.p);
+    w->code = w->code ? w->code : tsm_account_step(w->k->err);
+}
+
+/* Adds what the SELECT reads beside the expressions. */
+static bool pass_through(void *ctx, const struct tsm_expr *e)
+{
+    struct rewriter *w = ctx;
+    struct tsm_arena *a = w->k->c->arena;
+    if (e->kind == TSM_EXPR_VAR)
+        add_column(w, (struct tsm_select_field){.expr = tsm_expr_copy(a, e)});
+    else if (e->kind == TSM_EXPR_WILDCARD || e->kind == TSM_EXPR_REGEX)
+        tsm_terms_add(&w->wildcards, e);
+    else if (tsm_expr_is_aggregate(e) && e->u.call.nargs &&
+             e->u.call.args[0]->kind == TSM_EXPR_VAR &&
+             e->u.call.args[0]->u.var.type != TSM_DATA_UNKNOWN)
+        add_column(w, take_argument(a, e)); /* each cast of a field needs its own column */
+    return !w->code;
+}
+
+/* In HAVING and ORDER BY, only the names within functions are fields. */
+static bool pass_calls_through(void *ctx, const struct tsm_expr *e)
+{
+    if (e->kind != TSM_EXPR_CALL || tsm_expr_is_math(e))
+        return true;
+    tsm_expr_walk(e, pass_through, ctx);
+    return false;
+}
+
+static void read_from(struct tsm_compiled *c, const struct tsm_compiled *below)
+{
+    struct tsm_select *s = tsm_arena_alloc(c->arena, sizeof *s);
+    *s = *c->stmt;
+    s->sources = tsm_arena_calloc(c->arena, sizeof *s->sources);
+    s->sources->subquery = tsm_arena_alloc(c->arena, sizeof *s);
+    *s->sources->subquery = *below->stmt;
+    s->nsources = 1;
+    s->condition = NULL;
+    c->stmt = s;
+    c->subqueries = tsm_arena_alloc(c->arena, sizeof(struct tsm_compiled *));
+    c->subqueries[0] = tsm_arena_alloc(c->arena, sizeof *below);
+    *c->subqueries[0] = *below;
+    c->subqueries[0]->stmt = s->sources->subquery;
+}
+
+int tsm_computed_insert(struct tsm_compiler *k)
+{
+    struct tsm_compiled *c = k->c;
+    struct rewriter w = {.k = k};
+    if (!k->computed)
+        return TSM_OK;
+    for (const struct tsm_computed_column *at = k->computed; at; at = at->next)
+        add_column(&w, at->field);
+    for (size_t i = 0; i < c->nfields; i++)
+        tsm_expr_walk(c->fields[i].expr, pass_through, &w);
+    tsm_expr_walk(c->result ? c->result->having : NULL, pass_calls_through, &w);
+    for (size_t i = 0; c->result && i < c->result->nkeys; i++)
+        tsm_expr_walk(c->result->keys[i].expr, pass_calls_through, &w);
+
+    struct tsm_compiled below = tsm_compiled_hidden(c, TSM_STR(""), TSM_DATA_UNKNOWN);
+    struct tsm_select s = *below.stmt;
+    below.computed = w.n;
+    for (size_t i = 0; i < w.wildcards.n; i++)
+        append(&w, (struct tsm_select_field){.expr = w.wildcards.items[i]});
+    below.fields = s.fields = tsm_arena_take(c->arena, w.fields, w.n * sizeof *w.fields);
+    below.nfields = s.nfields = w.n;
+    below.stmt = &s;
+    below.around = c;
+    below.dimensions = c->dimensions;
+    below.ndimensions = c->ndimensions;
+    below.interval = c->interval;
+    below.offset = c->offset;
+    below.months = c->months;
+    below.inherited_interval = below.whole_rows = true;
+    below.shard_tmin = c->shard_tmin;
+    below.shard_tmax = c->shard_tmax;
+    read_from(c, &below);
+    c->condition = NULL;
+    tsm_terms_release(&w.wildcards);
+    tsm_name_set_release(&w.names);
+    return w.code;
+}
+
+void tsm_computed_narrow(struct tsm_compiled *c, struct tsm_str column)
+{
+    if (!c->subqueries[0] || !c->subqueries[0]->computed)
+        return;
+    struct tsm_compiled below = *c->subqueries[0];
+    for (size_t i = 0; i < below.computed; i++) {
+        if (tsm_str_eq(below.fields[i].alias, column)) {
+            below.fields += i;
+            below.nfields = below.computed = 1;
+            read_from(c, &below);
+            return;
+        }
+    }
+    struct tsm_terms both = {0};
+    tsm_terms_add(&both, c->condition);
+    tsm_terms_add(&both, below.condition);
+    c->condition = tsm_terms_join(&both, c->arena);
+    c->stmt = below.stmt;
+    c->subqueries = below.subqueries;
+}
+
+/* ---- types ----------------------------------------------------------------------------------- */
+
+struct fault {
+    const struct tsm_expr *at;
+    const char *why;
+};
+
+static enum tsm_data_type fail(struct fault *f, const struct tsm_expr *at, const char *why)
+{
+    *f = (struct fault){at, why};
+    return TSM_DATA_UNKNOWN;
+}
+
+static enum tsm_data_type type_of(const struct tsm_expr *e, struct fault *f);
+
+static enum tsm_data_type type_of_binary(const struct tsm_expr *e, struct fault *f)
+{
+    const struct tsm_expr *l = e->u.binary.lhs, *r = e->u.binary.rhs;
+    enum tsm_token op = e->u.binary.op;
+    enum tsm_data_type x = type_of(l, f), y = type_of(r, f);
+    if (x == TSM_DATA_UNKNOWN || y == TSM_DATA_UNKNOWN)
+        return TSM_DATA_UNKNOWN;
+    if (x == TSM_DATA_STRING || y == TSM_DATA_STRING)
+        return x == y && (op == TSM_TOK_EQ || op == TSM_TOK_NEQ || matches_regex(e))
+                   ? TSM_DATA_BOOLEAN
+                   : fail(f, e, "tags and strings only compare with text, by =, !=, =~ or !~");
+    if (op >= TSM_TOK_AND)
+        return TSM_DATA_BOOLEAN;
+    if (x == TSM_DATA_FLOAT || y == TSM_DATA_FLOAT)
+        return op < TSM_TOK_BITWISE_AND ? TSM_DATA_FLOAT : fail(f, e, "a float has no bits");
+    if (x != TSM_DATA_UNSIGNED && y != TSM_DATA_UNSIGNED)
+        return op == TSM_TOK_DIV ? TSM_DATA_FLOAT : TSM_DATA_INTEGER;
+    const struct tsm_expr *integer = x == TSM_DATA_INTEGER ? l : y == TSM_DATA_INTEGER ? r : NULL;
+    if (integer && (integer->kind != TSM_EXPR_INTEGER || integer->u.integer < 0))
+        return fail(f, e, "an unsigned field beside a signed integer needs a cast, as in x::float");
+    return TSM_DATA_UNSIGNED;
+}
+
+static enum tsm_data_type type_of_math(const struct tsm_expr *e, struct fault *f)
+{
+    enum tsm_function fn = tsm_function_find(e->u.call.name);
+    enum tsm_data_type x = type_of(e->u.call.args[0], f);
+    enum tsm_data_type y = tsm_math_args(fn) == 2 ? type_of(e->u.call.args[1], f) : x;
+    if (x == TSM_DATA_STRING || y == TSM_DATA_STRING)
+        return fail(f, e, "the function takes numbers");
+    if (x == TSM_DATA_UNKNOWN || y == TSM_DATA_UNKNOWN)
+        return TSM_DATA_UNKNOWN;
+    x = x == TSM_DATA_BOOLEAN ? TSM_DATA_INTEGER : x;
+    y = y == TSM_DATA_BOOLEAN ? TSM_DATA_INTEGER : y;
+    return x == y && (tsm_math_keeps_type(fn) || tsm_math_chooses(fn)) ? x : TSM_DATA_FLOAT;
+}
+
+/* Follows TSM_RULES_ARGUMENT. A boolean stands for an integer that is 0 or 1. */
+static enum tsm_data_type type_of(const struct tsm_expr *e, struct fault *f)
+{
+    switch (e->kind) {
+    case TSM_EXPR_PAREN:
+        return type_of(e->u.paren, f);
+    case TSM_EXPR_BINARY:
+        return type_of_binary(e, f);
+    case TSM_EXPR_CALL:
+        return type_of_math(e, f);
+    case TSM_EXPR_VAR:
+        if (e->u.var.type == TSM_DATA_TAG)
+            return TSM_DATA_STRING;
+        return e->u.var.type == TSM_DATA_ANY_FIELD ? TSM_DATA_UNKNOWN : e->u.var.type;
+    case TSM_EXPR_NUMBER:
+        return TSM_DATA_FLOAT;
+    case TSM_EXPR_INTEGER:
+    case TSM_EXPR_DATE_PART:
+        return TSM_DATA_INTEGER;
+    case TSM_EXPR_UNSIGNED:
+        return TSM_DATA_UNSIGNED;
+    case TSM_EXPR_BOOLEAN:
+        return TSM_DATA_BOOLEAN;
+    case TSM_EXPR_STRING:
+    case TSM_EXPR_REGEX:
+        return TSM_DATA_STRING;
+    default:
+        return fail(f, e, "this is no number, string or boolean");
+    }
+}
+
+static bool find_field(void *found, const struct tsm_expr *e)
+{
+    if (e->kind == TSM_EXPR_VAR && e->u.var.type != TSM_DATA_TAG)
+        *(const struct tsm_expr **)found = e;
+    return true;
+}
+
+const struct tsm_expr *tsm_computed_field(const struct tsm_expr *e)
+{
+    const struct tsm_expr *field = NULL;
+    tsm_expr_walk(e, find_field, &field);
+    return field;
+}
+
+int tsm_computed_type(const struct tsm_expr *e, enum tsm_data_type *type, struct tsm_err *err)
+{
+    struct fault f = {0};
+    *type = type_of(e, &f);
+    *type = *type == TSM_DATA_BOOLEAN ? TSM_DATA_INTEGER : *type;
+    if (!f.at && !tsm_computed_field(e))
+        fail(&f, e, "an aggregate needs a field: a condition on tags alone belongs in WHERE");
+    if (!f.at)
+        return TSM_OK;
+    struct tsm_buf text = {0};
+    tsm_expr_print(&text, f.at);
+    int code = tsm_err_set(err, TSM_EQUERY, "type error: %.200s: %s", tsm_buf_cstr(&text), f.why);
+    tsm_buf_release(&text);
+    return code;
+}

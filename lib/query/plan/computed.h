@@ -1,0 +1,31 @@
+/*
+ * query/plan/computed.h: plans aggregates and selectors over expressions. The SELECT is rewritten
+ * to read a hidden subquery, which takes over its sources and its condition:
+ *
+ *     SELECT mean(a * b), max(c) FROM m WHERE d > 0 GROUP BY host
+ *     SELECT mean(x), max(c) FROM (SELECT a * b AS x, c FROM m WHERE d > 0 GROUP BY host) ...
+ */
+#ifndef TSM_QUERY_COMPUTED_H
+#define TSM_QUERY_COMPUTED_H
+
+#include "query/plan/compile.h"
+
+struct tsm_compiler;
+
+/* Replaces each expression that an aggregate in e takes by the name of a column, and records that
+ * column in k. e must be a reduced copy. Other invalid arguments stay, for tsm_compile_expr(). */
+int tsm_computed_extract(struct tsm_compiler *k, struct tsm_expr *e);
+/* If columns were recorded, puts the hidden subquery between the SELECT and its compiled sources. */
+int tsm_computed_insert(struct tsm_compiler *k);
+
+/* c is a result of tsm_compiled_hidden() that needs only this column. If c reads the hidden
+ * subquery, drops the other columns, or the whole subquery if the column is not computed. */
+void tsm_computed_narrow(struct tsm_compiled *c, struct tsm_str column);
+
+/* Finds the type of a column of the hidden subquery, whose variables must have their types. It is
+ * unknown if a name does not exist. Fails with TSM_EQUERY if the types do not fit together. */
+int tsm_computed_type(const struct tsm_expr *e, enum tsm_data_type *type, struct tsm_err *err);
+/* Returns a variable of e that is no tag, or NULL. Without its value, e has none. */
+const struct tsm_expr *tsm_computed_field(const struct tsm_expr *e);
+
+#endif

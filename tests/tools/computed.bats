@@ -1,0 +1,186 @@
+#!/usr/bin/env bats
+# tests/tools/computed.bats: expressions in aggregates and selectors, least() and greatest().
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids, for group.bash
+bats_require_minimum_version 1.5.0
+
+load statements
+
+DAYS="time >= '2024-01-01' AND time < '2024-01-03'"
+
+# The products a * b are 6 and -20 for h=p, 100 for h=q, and 1 without h.
+sample() {
+    put <<END
+m,h=p a=2,b=3,i=1i,s="heat",ok=true 2024-01-01
+m,h=p a=7,i=2i 2024-01-01 12:00
+m,h=p a=-4,b=5,i=4i,s="off",ok=false 2024-01-02
+m,h=q a=10,b=10,s="heat" 2024-01-01 06:00
+m,h=q b=9 2024-01-01 12:00
+m a=1,b=1 2024-01-02 06:00
+END
+}
+
+# answers: lines of QUERY # ROWS from standard input, with and without subquery_flattening.
+# The time 1970 and the month of other times are left out.
+answers() {
+    local line off got wrong=0
+    while read -r line; do
+        for off in '' subquery_flattening; do
+            got=$(TSM_TEST_DISABLE=$off ask "SELECT ${line% #*}" 2>&1 |
+                sed 's/1970-01-01,//g; s/2024-01-//g; s/:00:00Z//g')
+            [ "${got:+ }$got" != "${line#* #}" ] || continue
+            echo "$line: got $got ${off:+without $off}"
+            wrong=1
+        done
+    done
+    return $wrong
+}
+
+@test "each aggregate and selector takes an expression of one row" {
+    sample
+    answers <<END
+sum(a * b), count(a * b), mean((a * b)), spread(a * b) FROM m # 87,4,21.75,120
+median(a * b), mode(a > 0), percentile(a * b, 75), stddev(a - a) FROM m # 3.5,1,6,0
+first(a * b), last(a * b), min(a * b), max(-a) FROM m # 6,1,-20,4
+last(a * b) FROM m WHERE h = 'q' # 01T06,100
+count(distinct(a > 0)), count_hll(sum_hll(a > 0)) FROM m # 2,2
+distinct(i % 2) FROM m # 1 0
+top(a * b, h, 2) FROM m # 01,6,p 01T06,100,q
+bottom(a * b, 1) FROM m # 02,-20
+sample(a * b, 5) FROM m WHERE h = 'q' # 01T06,100
+integral(a * b, 1d) FROM m WHERE h = 'p' # -7
+sum(i / 2), sum(i * 2), sum(pow(i, -1)), sum(i / 0) FROM m # 3.5,14,1.75,0
+sum(a * 0.0001) * 10000, sum(a * 0.0002) * 10000 FROM m WHERE h = 'q' # 10,20
+count(sqrt(a)), count(least(sqrt(a), 1)) FROM m # 4,4
+END
+    run -0 tsm-query -d data -b x -f line 'SELECT sum(a > 1), sum(i / 1), max(-i) AS low FROM m'
+    [ "$output" = 'm sum=3i,sum_1=7,low=-1i 0' ]
+}
+
+@test "a comparison is 0 or 1, and nothing where a field is missing" {
+    sample
+    answers <<END
+sum(a > 1), count(a > 1), mean(a > 1) FROM m # 3,5,0.6
+sum(a > 1 OR b > 4), count(a > 1 OR b > 4), sum(a > 1 AND b > 4) FROM m # 3,4,1
+sum(s = 'heat'), sum(s != 'heat'), sum(s =~ /f/), count(s !~ /f/) FROM m # 2,1,1,3
+first(s = 'heat'), last(s = 'heat'), min(ok = true), max(ok = true) FROM m # 1,0,0,1
+sum(i IN (1, 4)), sum(a BETWEEN 2 AND 7), sum(s NOT IN ('off')) FROM m # 2,2,2
+sum(ok = false), sum(a * ok), count(ok OR a > 0), sum(ok AND a) FROM m # 1,2,2,1
+sum(a * (a > 2)), sum((a > 0) + (b > 4)), sum(greatest(a > 5, b > 4)) FROM m # 17,5,2
+sum(a * (h = 'p')), sum(a * (h != 'p')), sum(a * (h = '')) FROM m # 5,11,1
+sum(a * (date_part('hour', time) = 7)) FROM m HAVING sum = 0 tz('Europe/Berlin') #
+sum(a * (date_part('hour', time) = 6)) FROM m # 11
+sum(nothing > 1), sum(a > 1 OR nothing = 'x'), sum(a) FROM m # ,,16
+sum(nothing > 1) FROM m #
+count(sqrt(a) > 1) FROM m # 4
+END
+}
+
+@test "other columns and all clauses work beside an expression" {
+    sample
+    answers <<END
+sum(a * b) / sum(b), count(a), last(s) FROM m WHERE h = 'p' # -1.75,3,off
+sum(a * b), sum(i::float), sum(i), sum(a::field) FROM m # 87,7,7,16
+min(a * b), h, s, a + 1 FROM m # 02,-20,p,off,-3
+min(a * b), * FROM m # 02,-20,-4,5,p,4,false,off
+sum(a * b), sum(*), count(/s|a/) FROM m # 87,16,28,7,5,3
+sum(a * b) FROM m GROUP BY * # ,1 p,-14 q,100
+sum(a * b) FROM m GROUP BY /h/ SLIMIT 1 SOFFSET 1 # p,-14
+sum(a * b) FROM m WHERE s = 'off' OR h = 'q' # 80
+sum(a * b) FROM m WHERE date_part('hour', time) = 6 # 101
+sum(a * b) FROM m GROUP BY date_part('hour', time) # -14,0 101,6
+sum(a * b) FROM m WHERE $DAYS GROUP BY time(12h) fill(0) # 01,106 01T12,0 02,-19 02T12,0
+sum(a * b) FROM m WHERE $DAYS GROUP BY time(1d) ORDER BY time DESC LIMIT 1 # 02,-19
+last(a * b) FROM m WHERE time = '2024-01-20' GROUP BY time(1d) fill(carry) # 20,1
+derivative(sum(a * b)) FROM m WHERE $DAYS AND time >= '2024-01-02' GROUP BY time(1d) # 02,-125
+sum(a) FROM m GROUP BY h HAVING sum(b > 4) > 0 ORDER BY sum(a * b) DESC # q,10 p,5
+max(a * b), s FROM m HAVING max(a * b) > 1 # 01T06,100,heat
+sum(a * b) FROM m GROUP BY h HAVING count(i) = 3 # p,-14
+sum(x > 1) FROM (SELECT a * b AS x FROM m) WHERE h = 'p' # 1
+sum(x > 0) FROM (SELECT sum(a * b) AS x FROM m GROUP BY h) # 2
+sum(x) FROM (SELECT sum(a * b) AS x FROM m) WHERE h != 'q' # -13
+sum(x) FROM (SELECT sum(a * b) AS x FROM m) GROUP BY h # ,1 p,-14 q,100
+sum(l.a * r.b) FROM (SELECT a FROM m) AS l JOIN (SELECT b FROM m) AS r GROUP BY h # ,1 p,-14 q,100
+l.sum / r.sum FROM (SELECT sum(a * b) FROM m) AS l JOIN (SELECT sum(a > 1) FROM m) AS r # 29
+sum(a * b) INTO t FROM m GROUP BY * # 3
+END
+    [[ $(ask "EXPLAIN ANALYZE SELECT mean(a * b), sum(s = h), max(a) FROM m GROUP BY *") == \
+        *subquery_flattening* ]]
+    [[ $(ask 'EXPLAIN SELECT mean(a * b) FROM m') == *'a::float, b::float'* ]]
+}
+
+@test "meter functions follow the expression in each series, from before the range" {
+    put <<END
+m,h=p w=-8,k=2,run=false 2023-03-01
+m,h=p w=-4 2023-12-20
+m,h=p w=6,k=1,run=true 2024-01-01 12:00
+m,h=p run=false 2024-01-02
+m,h=p run=true 2024-01-02 12:00
+m,h=q w=-2,k=3,run=true 2023-11-01
+m,h=q run=true 2024-01-01 12:00
+END
+    local twm=time_weighted_mean from="FROM m WHERE $DAYS"
+    answers <<END
+increase(run = true) $from GROUP BY time(1d) # 01,1 02,1
+increase(run = true) $from AND date_part('day', time) = 2 # 01,1
+$twm(least(w, 0)) $from GROUP BY time(1d) # 01,-2 02,-1
+$twm(least(w, 0)) $from GROUP BY time(1d) ORDER BY time DESC # 02,-1 01,-2
+$twm(w * k), $twm(w), $twm(run), sum(w > 0) $from AND h = 'p' # 01,0.5,3.5,0.5,1
+$twm(w * k), $twm(k * w) $from # 01,-2.75,-2.75
+$twm(w < 0) $from AND date_part('hour', time) < 12 # 01,0.75
+$twm(w < 0) FROM (SELECT w FROM m) WHERE $DAYS # 01,0.625
+* FROM (SELECT $twm(w * k), $twm(w) AS w $from) WHERE h = 'q' # 01,-6,-2
+END
+}
+
+@test "least() and greatest() work in columns, conditions and deletes" {
+    sample
+    put <<<'n i=9007199254740993i 2024-01-01'
+    answers <<END
+least(a, b), greatest(i, 1.5), least(3, i) FROM m WHERE h = 'p' # 01,2,1.5,1 01T12,,2,2 02,-4,4,3
+greatest(i, least(1, 2)) FROM n # 01,9007199254740993
+greatest(sum(a), sum(b)) FROM m # 28
+count(a) FROM m WHERE least(a, b) > 1 # 2
+count(a) FROM m WHERE (greatest(a, b) BETWEEN 3 AND 5) # 2
+END
+    refuses <<<'DELETE FROM m WHERE least(nothing, 0) != 1 # need a field'
+    ask 'DELETE FROM m WHERE least(a, b) < 2'
+    answers <<<'sum(a), sum(b) FROM m # 19,22'
+}
+
+@test "wrong expressions are refused" {
+    sample
+    refuses <<END
+SELECT a > 1 FROM m # invalid operator >
+SELECT abs(a > 1) FROM m # invalid operator >
+SELECT sum(a) > 1 FROM m # invalid operator >
+SELECT derivative(a * b) FROM m # expected field argument
+SELECT sum(a * mean(b)) FROM m # expected field argument
+SELECT sum(abs(*)) FROM m # expected field argument
+SELECT sum(time > 0) FROM m # expected field argument
+SELECT sum(1 > 0) FROM m # expected field argument
+SELECT sum(least(a)) FROM m # expected 2, got 1
+SELECT sum(a * b), a FROM m # mixing aggregate
+SELECT sum(a * s) FROM m # only compare with text
+SELECT sum(s > 'a') FROM m # only compare with text
+SELECT sum(ok = 'true') FROM m # only compare with text
+SELECT sum(a =~ /1/) FROM m # only compare with text
+SELECT sum(abs(s)) FROM m # takes numbers
+SELECT sum(a & 1) FROM m # no bits
+SELECT sum(a * 1h) FROM m # no number
+SELECT sum(-i::unsigned) FROM m # needs a cast
+SELECT sum(h = 'p') FROM m # needs a field
+SELECT max(a * b), i, i::float FROM m # one cast
+SELECT sum(a * r.b) FROM (SELECT a FROM m) AS l JOIN (SELECT b FROM m) AS r # write l.a
+END
+}
+
+@test "a continuous query keeps its expression" {
+    need_clock
+    sample
+    ask "CREATE CONTINUOUS QUERY c ON x BEGIN SELECT sum(b / -a * (s IN ('heat') AND s =~ /h/))
+        INTO t FROM m GROUP BY time(1d) END"
+    cron '2024-01-02 00:00:10'
+    answers <<<'sum FROM t # 01,-2.5'
+    run -0 tsm-raftd -d data --flush
+    [[ $output == *'an expression in an aggregate'* ]]
+}
