@@ -52,7 +52,7 @@ static const struct {
                                   "is intended for WHERE clause"},
     {"SELECT (value AND x) FROM cpu", "invalid operator AND in SELECT clause at line 1, char 8; "
                                       "operator is intended for WHERE clause"},
-    {"SELECT max(a > b), x FROM cpu", "invalid operator > in SELECT clause at line 1, char 8; "
+    {"SELECT abs(a > b), x FROM cpu", "invalid operator > in SELECT clause at line 1, char 8; "
                                       "operator is intended for WHERE clause"},
     {"SELECT value FROM a.b.c.d", "too many segments in \"a\".\"b\".\"c\".d at line 1, char 1"},
     {"SELECT \"a b\".x.\"\".y FROM m", "too many segments in \"a b\".\"x\"..y at line 1, char 1"},
