@@ -133,7 +133,24 @@ $SUM shift(1mo + 1d) # takes one duration
 $SUM shift(1d) shift(1d) # found shift
 $SUM GROUP BY time(1w) shift(1y) # shift(52w)
 $SUM GROUP BY time(7m) shift(1d) $BERLIN # as in time(5m)
+$SUM $(within 2024-04-01 2024-05-01) GROUP BY time(1h) shift(90m) tz('Australia/Lord_Howe') # 30m
 SELECT v FROM (SELECT v FROM m $BERLIN) shift(1d) # one time zone
 SELECT increase(v) FROM (SELECT v FROM m WHERE date_part('dow', time) = 1 shift(1d)) # move shift()
 END
+}
+
+@test "a proxy shifts a split measurement" {
+    cluster "$BUILD"
+    ask() { tsm-query -H "$(url 2)" -b x -f csv --no-header --precision s "$1"; }
+    ask 'CREATE DATABASE x'
+    tsm-cluster -H "$(url 0)" place x.m --by h
+    printf '%s v=1 1709164800\n' m,h={a..l} | # 29 February 2024
+        curl -fsS "$(url 2)/write?db=x&precision=s" --data-binary @-
+    local march
+    march=$(within 2024-03-01 2024-04-01)
+    wait_until gives "$SUM" 0,12
+    gives "$SUM $march GROUP BY time(1mo) shift(1d)" 1709251200,12
+    gives "$SUM $march GROUP BY time(1d) fill(none) shift(1mo) $BERLIN" 1711666800,12
+    gives "SELECT sum(v) FROM (SELECT v FROM m shift(1w)) $march" 1709251200,12
+    gives "SELECT time_weighted_mean(v) FROM m $march shift(-1y)" 1709251200,1
 }

@@ -180,6 +180,23 @@ static int move_back(struct tsm_compiled *c, const struct tsm_shift *s, int64_t 
     return code;
 }
 
+/* Whether short intervals correspond one to one. Hours do not where clocks change by 30 minutes. */
+static bool grids_pair(const struct tsm_shift *s, const struct tsm_compiled *stored)
+{
+    const struct tsm_compiled *grid = &s->shown_grid;
+    if (s->rows != TSM_SHIFT_INTERVALS || grid->interval > TSM_HOUR)
+        return true;
+    int64_t last = tsm_shift_last(s->forward, stored->tmax);
+    int64_t change = tsm_zone_offset(grid->calendar, last) -
+                     tsm_zone_offset(grid->calendar, stored->tmax);
+    if (s->forward.nanoseconds % TSM_DAY && change % grid->interval)
+        return false;
+    /* An open range is not checked: nearly every zone has had an odd change long ago. */
+    return grid->tmin <= TSM_TIME_MIN ||
+           (tsm_windows_tile(grid, grid->tmin, last) &&
+            tsm_windows_tile(&s->stored_grid, stored->tmin, stored->tmax));
+}
+
 static int plan_one(struct tsm_compiled *c, int64_t now, struct tsm_err *err)
 {
     const struct tsm_compiled *maker = maker_of(c);
@@ -209,7 +226,12 @@ static int plan_one(struct tsm_compiled *c, int64_t now, struct tsm_err *err)
     s->shown.own_tmax = open ? now : c->own_tmax;
     c->shown_tmin = c->tmin;
     c->shift = s;
-    return move_back(c, s, open ? now : TSM_TIME_MAX, err);
+    int code = move_back(c, s, open ? now : TSM_TIME_MAX, err);
+    if (code || grids_pair(s, maker))
+        return code;
+    return tsm_err_set(err, TSM_EQUERY,
+                       "shift() needs short intervals to divide the change of the clocks in this "
+                       "range, as in time(30m)");
 }
 
 int tsm_shift_plan(struct tsm_compiled *c, int64_t now, struct tsm_err *err)

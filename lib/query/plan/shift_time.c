@@ -29,12 +29,13 @@ bool tsm_shift_local(const struct tsm_shift_step *step, __int128 *local)
     *local += step->nanoseconds;
     if (!step->months)
         return true;
+    const __int128 length = (__int128)TSM_DAY;
     int year, month, day;
     int64_t from = floor_div(*local - step->day_start, TSM_DAY);
     tsm_date_of_days(from, &year, &month, &day);
     int64_t other = (int64_t)year * 12 + month - 1 + step->months;
-    __int128 to = first_day(other) + day - 1, end = first_day(other + 1);
-    *local = to < end ? *local + (to - from) * TSM_DAY : end * TSM_DAY + step->day_start;
+    int64_t to = first_day(other) + day - 1, end = first_day(other + 1);
+    *local = to < end ? *local + (to - from) * length : end * length + step->day_start;
     return to < end;
 }
 
