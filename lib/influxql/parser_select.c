@@ -409,8 +409,11 @@ static int parse_field(struct tsm_parser *p, struct tsm_select_field *f)
                 "intended for WHERE clause",
                 tsm_token_text(bad), pos.line + 1, pos.chr + 1);
     }
-    if (tsm_parser_accept(p, TSM_TOK_AS))
-        TSM_TRY(tsm_parser_ident(p, &f->alias));
+    if (tsm_parser_accept(p, TSM_TOK_AS)) {
+        f->keeps_names = tsm_parser_accept(p, TSM_TOK_MUL);
+        if (!f->keeps_names)
+            TSM_TRY(tsm_parser_ident(p, &f->alias));
+    }
     tsm_parser_skip_space(p);
     return TSM_OK;
 }

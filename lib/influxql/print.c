@@ -357,7 +357,9 @@ static void print_fields(struct tsm_buf *out, const struct tsm_select *s, bool a
         if (i)
             tsm_buf_puts(out, ", ");
         print_expr(out, s->fields[i].expr, again);
-        if (s->fields[i].alias.n) {
+        if (s->fields[i].keeps_names) {
+            tsm_buf_puts(out, " AS *");
+        } else if (s->fields[i].alias.n) {
             tsm_buf_puts(out, " AS ");
             print_name(out, s->fields[i].alias, again);
         }

@@ -170,7 +170,8 @@ static bool same_sources(const struct tsm_source *a, const struct tsm_source *b,
 static bool same_fields(const struct tsm_select_field *a, const struct tsm_select_field *b,
                         size_t n)
 {
-    return !n || (EXPR(expr) && TEXT(alias) && same_fields(a + 1, b + 1, n - 1));
+    return !n ||
+           (EXPR(expr) && TEXT(alias) && SAME(keeps_names) && same_fields(a + 1, b + 1, n - 1));
 }
 
 static bool same_keys(const struct tsm_sort_key *a, const struct tsm_sort_key *b, size_t n)

@@ -37,7 +37,7 @@ int tsm_select_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct t
     if (!code)
         code = tsm_shift_plan(&c, q->opt->now, err);
     if (!code)
-        code = tsm_query_ctx_check(q, tsm_run_select(q, &c, sink, err), err);
+        code = tsm_query_ctx_check(q, tsm_run_select(q, s, &c, sink, err), err);
     tsm_arena_release(&arena);
     return code;
 }

@@ -179,6 +179,7 @@ static void fill_in(struct tsm_fill_stream *s, struct tsm_fill_row *row)
         row->null = false;
         if (!tsm_fill_number(s->value, type, &row->v)) {
             static const struct tsm_str empty;
+            row->null = s->r->c->keeps_names; /* AS * fills only numbers */
             row->v.u = 0;
             if (type == TSM_STRING)
                 row->v.s = &empty;

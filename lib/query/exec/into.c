@@ -15,6 +15,7 @@
 #include "base/sort.h"
 #include "format/line_fit.h"
 #include "query/exec/exec.h"
+#include "query/plan/keep_names.h"
 
 #include "base/banned.h"
 
@@ -49,7 +50,10 @@ struct into {
     const struct tsm_column_head *named;
     size_t bytes; /* in it */
     int64_t written;
-    /* What was refused of a batch. */
+    /* Refused points are reported only at the end. With AS *, a type conflict in one measurement
+     * must not keep all later ones from being written. */
+    bool defers_refusals;
+    /* What was refused so far. */
     uint64_t refused, expired;
     char cause[900]; /* why the first one was refused */
 };
@@ -83,15 +87,15 @@ static int need_policy(struct into *w, struct tsm_err *err)
 static int flush(struct into *w, struct tsm_err *err)
 {
     const struct tsm_backend *b = w->q->backend;
-    if (w->points.n == 0 && !w->refused)
+    if (w->points.n == 0 && !w->refused && !w->expired)
         return TSM_OK;
     int rc = tsm_query_ctx_check(w->q, need_policy(w, err), err);
     if (rc == TSM_OK && w->points.n)
         rc = b->write(b->ctx, w->database, w->rp, &w->points, on_reject, w, err);
-    if (rc == TSM_OK && w->refused)
+    if (rc == TSM_OK && w->refused && !w->defers_refusals)
         rc = tsm_err_set(err, TSM_EQUERY, "partial write: %s dropped=%llu", w->cause,
                          (unsigned long long)w->refused);
-    else if (rc == TSM_OK && w->expired)
+    else if (rc == TSM_OK && w->expired && !w->defers_refusals)
         rc = tsm_err_set(err, TSM_EQUERY, "partial write: %s dropped=%llu", TSM_EXPIRED,
                          (unsigned long long)w->expired);
     tsm_points_reset(&w->points);
@@ -360,6 +364,7 @@ int tsm_into_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm
     struct into w = {
         .sink = {NULL, on_series_begin, on_rows, NULL, NULL, NULL},
         .q = q,
+        .defers_refusals = tsm_select_keeps_names(s),
     };
     if (q->loose)
         return tsm_err_set(err, TSM_EQUERY, "SELECT INTO needs a data directory");
@@ -369,6 +374,7 @@ int tsm_into_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm
     if (rc == TSM_OK)
         rc = tsm_select_run(q, with_tag_columns(&w, s, &copy), &w.sink, err);
     q->into = false;
+    w.defers_refusals = false;
     if (rc == TSM_OK)
         rc = flush(&w, err);
     if (rc == TSM_OK)

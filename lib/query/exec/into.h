@@ -16,7 +16,7 @@
  *
  * TSM_EQUERY: the target does not exist, or points were refused ("partial write: …"). In the
  * second case all earlier points have been written, and those of the same 10,000 that were not
- * refused.
+ * refused. With AS *, so have all later ones that were not refused.
  */
 int tsm_into_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm_sink *sink,
                  struct tsm_err *err);

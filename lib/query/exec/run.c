@@ -3,6 +3,7 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "query/exec/conflict.h"
+#include "query/exec/each_measurement.h"
 #include "query/exec/remote/evicted.h"
 #include "query/exec/shift.h"
 #include "query/exec/subquery/join.h"
@@ -676,12 +677,14 @@ static int run_outermost(struct tsm_query_ctx *q, const struct tsm_compiled *c,
     return code;
 }
 
-int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct tsm_sink *sink,
-                   struct tsm_err *err)
+int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_select *s,
+                   const struct tsm_compiled *c, struct tsm_sink *sink, struct tsm_err *err)
 {
     const struct tsm_select_source *source = source_of(q);
     int code = tsm_strategy_begin(q, err);
     if (!code && source->begin)
         code = source->begin(source, c->stmt, err);
+    if (!code && tsm_runs_for_each_measurement(s))
+        return tsm_each_measurement(q, s, c, source, run_outermost, sink, err);
     return code ? code : run_outermost(q, c, sink, err);
 }

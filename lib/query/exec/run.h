@@ -105,9 +105,9 @@ static inline bool tsm_run_reads(const struct tsm_run *r, const struct tsm_run *
     return b && r->shape->ncalls == 0;
 }
 
-/* Runs a compiled statement and its subqueries. */
-int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct tsm_sink *sink,
-                   struct tsm_err *err);
+/* Runs the statement s, compiled as c, and its subqueries. */
+int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_select *s,
+                   const struct tsm_compiled *c, struct tsm_sink *sink, struct tsm_err *err);
 
 /* Runs one SELECT, whose output is set. share: the memory for it, and for each of its
  * subqueries. */

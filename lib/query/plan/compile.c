@@ -11,6 +11,7 @@
 #include "query/expr/feature.h"
 #include "query/expr/reduce.h"
 #include "query/plan/computed.h"
+#include "query/plan/keep_names.h"
 #include "query/plan/terms.h"
 #include "base/banned.h"
 
@@ -278,6 +279,8 @@ static int compile_rest(struct tsm_compiler *k)
 {
     const struct tsm_select *s = k->c->stmt;
     int code = compile_fields(k);
+    if (!code)
+        code = tsm_keep_names_check(k);
     if (!code)
         code = check_fields(k);
     extend_range(k);

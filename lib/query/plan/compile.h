@@ -52,6 +52,8 @@ struct tsm_compiled {
     struct tsm_expr **dimensions; /* variables, wildcards and regular expressions */
     size_t ndimensions;
     bool descending;
+    bool keeps_names;    /* the select list has AS * */
+    bool one_of_several; /* of the outermost SELECT: see tsm_is_one_of_several() */
     /* without mathematical functions; calls inside other calls are counted, too */
     size_t ncalls;
     /* In the hidden subquery of computed.h, the number of fields before its wildcards; else 0. */

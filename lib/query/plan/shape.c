@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/sort.h"
+#include "query/plan/keep_names.h"
 #include "query/plan/terms.h"
 #include "base/banned.h"
 
@@ -134,7 +135,7 @@ static int expand_fields(struct tsm_shaper *k)
         const struct tsm_select_field *f = &k->c->fields[i];
         const struct tsm_expr *e = f->expr;
         if (e->kind == TSM_EXPR_CALL) {
-            int code = expand_call(k, f);
+            int code = f->keeps_names ? tsm_keep_names_expand(k, f) : expand_call(k, f);
             if (code)
                 return code;
             continue;
@@ -307,7 +308,8 @@ static int register_inputs(struct tsm_shaper *k)
             s->calls[i].index = only_meters
                                     ? tsm_plan_field(k->p, TSM_METER_COLUMN, TSM_DATA_FLOAT)
                                     : tsm_plan_field(k->p, s->calls[i].field, s->calls[i].arg);
-    s->selector = s->ncalls == 1 && tsm_function_selects(s->calls[0].outer);
+    /* With AS *, the time of a row must not depend on how many fields its measurement has. */
+    s->selector = s->ncalls == 1 && !k->c->keeps_names && tsm_function_selects(s->calls[0].outer);
     if (k->c->carry && k->c->tmin <= k->c->tmax)
         tsm_shape_add_carried(k);
     return TSM_OK;
@@ -435,6 +437,8 @@ int tsm_shape_make(struct tsm_shape *s, struct tsm_plan *p, const struct tsm_com
         collect_names(&k);
     int code = tsm_shape_check_between(&k);
     code = code ? code : expand_fields(&k);
+    if (!code && c->keeps_names)
+        tsm_keep_names_prune(&k);
     for (size_t i = 0; i < k.n && !code; i++) {
         enum tsm_data_type type;
         k.fields[i].expr = tsm_expr_copy(k.a, k.fields[i].expr);

@@ -2,6 +2,7 @@
 #include "query/plan/shape_impl.h"
 
 #include "influxql/short_form.h"
+#include "query/plan/keep_names.h"
 #include "base/banned.h"
 
 static void each_clause(struct tsm_shaper *k, bool (*visit)(void *ctx, const struct tsm_expr *e))
@@ -175,7 +176,8 @@ static int make_program(struct reading *r, const struct tsm_expr *e,
     struct tsm_shaper *k = r->k;
     r->unknown = NULL;
     *p = tsm_program_new(k->a, e, TSM_RULES_SELECT, input_of, r);
-    if (r->unknown && r->unknown->kind == TSM_EXPR_VAR && has_data(k->p))
+    if (r->unknown && r->unknown->kind == TSM_EXPR_VAR && has_data(k->p) &&
+        !tsm_is_one_of_several(k->c)) /* another measurement may have the column */
         return unknown_name(k, r->unknown->u.var.name);
     return TSM_OK;
 }

@@ -102,8 +102,8 @@ static void set_default(struct tsm_agg_rows *k, size_t i)
     enum tsm_fill fill = k->r->c->fill;
     if (fill == TSM_FILL_PREVIOUS && !k->r->c->carry)
         return;
-    k->cells[i].number = fill == TSM_FILL_NUMBER;
-    k->cells[i].set = k->cells[i].number &&
+    k->cells[i].number = fill == TSM_FILL_NUMBER && !k->r->c->keeps_names;
+    k->cells[i].set = fill == TSM_FILL_NUMBER &&
                       tsm_fill_number(k->r->c->stmt->fill_value, input_type(k, i), &k->cells[i].v);
 }
 
