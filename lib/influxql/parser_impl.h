@@ -61,6 +61,8 @@ int tsm_parser_source(struct tsm_parser *p, bool subqueries, struct tsm_source *
 int tsm_parser_condition(struct tsm_parser *p, struct tsm_expr **e); /* the optional clauses */
 int tsm_parser_dimensions(struct tsm_parser *p, struct tsm_expr ***dimensions, size_t *n);
 int tsm_parser_order_by(struct tsm_parser *p, bool *ordered, bool *named, bool *descending);
+/* Reads (name, …) into e, which is zeroed. */
+int tsm_parser_name_list(struct tsm_parser *p, struct tsm_expr *e);
 
 /* parser_admin.c: what follows the leading keywords */
 int tsm_parser_user_name(struct tsm_parser *p, struct tsm_statement *st);

@@ -290,6 +290,25 @@ static int parse_having(struct tsm_parser *p, struct tsm_select *s)
                                                              : TSM_OK;
 }
 
+int tsm_parser_name_list(struct tsm_parser *p, struct tsm_expr *e)
+{
+    e->kind = TSM_EXPR_LIST;
+    TSM_TRY(tsm_parser_require(p, TSM_TOK_LPAREN));
+    do {
+        struct tsm_str key;
+        TSM_TRY(tsm_parser_ident(p, &key));
+        size_t n = e->u.list.n;
+        if ((n & (n - 1)) == 0) { /* full: double it */
+            struct tsm_str *items = tsm_arena_alloc(p->arena, (n ? 2 * n : 1) * sizeof *items);
+            if (n)
+                memcpy(items, e->u.list.items, n * sizeof *items);
+            e->u.list.items = items;
+        }
+        e->u.list.items[e->u.list.n++] = key;
+    } while (tsm_parser_accept(p, TSM_TOK_COMMA));
+    return tsm_parser_require(p, TSM_TOK_RPAREN);
+}
+
 /* ---- JOIN ------------------------------------------------------------------------------------ */
 
 static int wrong_join(struct tsm_parser *p, const char *why)
@@ -331,6 +350,17 @@ static int parse_alias(struct tsm_parser *p, struct tsm_source *sides, size_t n)
     return TSM_OK;
 }
 
+static int parse_using(struct tsm_parser *p, struct tsm_source *side)
+{
+    if (!tsm_parser_accept_word(p, "using"))
+        return TSM_OK;
+    if (side->join == TSM_JOIN_FULL)
+        return tsm_parser_error(p, "FULL JOIN takes no USING, as a row without a partner would "
+                                   "belong to no group: write JOIN or LEFT JOIN");
+    side->using = tsm_expr_new(p->arena, TSM_EXPR_LIST);
+    return tsm_parser_name_list(p, side->using);
+}
+
 static struct tsm_select *select_all(struct tsm_arena *a)
 {
     struct tsm_select *s = tsm_arena_calloc(a, sizeof *s);
@@ -356,6 +386,9 @@ static int parse_join(struct tsm_parser *p, struct tsm_select *s)
     join->sources = tsm_arena_calloc(p->arena, MOST_SIDES * sizeof *join->sources);
     join->sources[join->nsources++] = s->sources[0];
     TSM_TRY(parse_alias(p, join->sources, 1));
+    if (tsm_parser_at_word(p, "using"))
+        return tsm_parser_error(p, "the first side of a join takes no USING: write the side that "
+                                   "applies to every group after JOIN");
     while (join_follows(p)) {
         enum tsm_join_kind kind;
         if (join->nsources == MOST_SIDES)
@@ -365,11 +398,14 @@ static int parse_join(struct tsm_parser *p, struct tsm_select *s)
         TSM_TRY(tsm_parser_source(p, true, side));
         side->join = kind;
         TSM_TRY(parse_alias(p, join->sources, join->nsources));
+        TSM_TRY(parse_using(p, side));
     }
     if (join->nsources == 1)
         return wrong_join(p, "only the sides of a join have names");
     if (tsm_parser_accept(p, TSM_TOK_ON))
-        return wrong_join(p, "a join has no ON");
+        return wrong_join(
+            p, "a join has no ON, but USING (time) or USING (time, tag) after a side that "
+               "applies to many groups. Otherwise");
     s->sources[0].subquery = join;
     return TSM_OK;
 }

@@ -51,25 +51,6 @@ static int parse_order_limit_offset(struct tsm_parser *p, struct tsm_show *s)
     return tsm_parser_optional_number(p, TSM_TOK_OFFSET, &s->offset);
 }
 
-static int parse_key_list(struct tsm_parser *p, struct tsm_expr *e)
-{
-    e->kind = TSM_EXPR_LIST;
-    TSM_TRY(tsm_parser_require(p, TSM_TOK_LPAREN));
-    do {
-        struct tsm_str key;
-        TSM_TRY(tsm_parser_ident(p, &key));
-        size_t n = e->u.list.n;
-        if ((n & (n - 1)) == 0) { /* full: double it */
-            struct tsm_str *items = tsm_arena_alloc(p->arena, (n ? 2 * n : 1) * sizeof *items);
-            if (n)
-                memcpy(items, e->u.list.items, n * sizeof *items);
-            e->u.list.items = items;
-        }
-        e->u.list.items[e->u.list.n++] = key;
-    } while (tsm_parser_accept(p, TSM_TOK_COMMA));
-    return tsm_parser_require(p, TSM_TOK_RPAREN);
-}
-
 static int parse_with_key(struct tsm_parser *p, struct tsm_show *s)
 {
     TSM_TRY(tsm_parser_require(p, TSM_TOK_WITH));
@@ -79,7 +60,7 @@ static int parse_with_key(struct tsm_parser *p, struct tsm_show *s)
     s->key = tsm_expr_new(p->arena, TSM_EXPR_STRING);
     switch (l.tok) {
     case TSM_TOK_IN:
-        return parse_key_list(p, s->key);
+        return tsm_parser_name_list(p, s->key);
     case TSM_TOK_EQ:
     case TSM_TOK_NEQ:
         return tsm_parser_ident(p, &s->key->u.string);

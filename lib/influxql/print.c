@@ -288,6 +288,11 @@ static void print_source(struct tsm_buf *out, const struct tsm_source *s, bool a
             print_source(out, side, again);
             tsm_buf_puts(out, " AS ");
             print_name(out, side->alias, again);
+            for (size_t k = 0; side->using && k < side->using->u.list.n; k++) {
+                tsm_buf_puts(out, k ? ", " : " USING (");
+                print_name(out, side->using->u.list.items[k], again);
+            }
+            tsm_buf_puts(out, side->using ? ")" : "");
         }
         return;
     }

@@ -16,6 +16,7 @@
 #include "query/exec/subquery/subquery_fold.h"
 #include "query/exec/window.h"
 #include "query/plan/unit_cache.h"
+#include "query/plan/using.h"
 #include "base/banned.h"
 
 /* ---- what the outer SELECT asks for ---------------------------------------------------------- */
@@ -130,7 +131,7 @@ static void add_unit(struct tsm_run *r, unsigned source)
     tsm_name_set_release(&names);
     tsm_sort(u->fields, u->nfields, sizeof *u->fields, compare_fields);
     u->tags = b->own;
-    u->ntags = b->nown;
+    u->ntags = r->c->stmt->sources[source].using ? 0 : b->nown;
 }
 
 static void note_own_dimensions(struct tsm_run *r)
@@ -421,9 +422,10 @@ static int64_t add_limits(int64_t x, int64_t y)
     return x > INT64_MAX - y ? INT64_MAX : x + y;
 }
 
-/* Tells a SELECT and its subqueries by which tags the outer SELECTs group. outermost: the SELECT
- * that decides the order. */
-static int inherit(struct tsm_run *r, const struct tsm_run *outermost, struct tsm_err *err)
+/* Tells a SELECT and its subqueries by which tags the outer SELECTs group. order: the tags that
+ * decide the order of rows. For a shared side of a join, those in USING take the place of both. */
+static int inherit(struct tsm_run *r, const struct tsm_str *order, size_t norder,
+                   struct tsm_err *err)
 {
     struct tsm_plan *p = r->plan;
     struct tsm_str *tops = p->dimensions; /* with the tags that top() or bottom() names */
@@ -436,26 +438,30 @@ static int inherit(struct tsm_run *r, const struct tsm_run *outermost, struct ts
         r->series.ndims = r->nown;
     } else {
         const struct tsm_plan *outer = r->outer->plan;
-        r->series.dims = unite(&r->arena, r->own, r->nown, r->outer->series.dims,
-                               r->outer->series.ndims, &r->series.ndims);
-        r->series.dims = unite(&r->arena, r->series.dims, r->series.ndims, outer->dimensions,
-                               outer->ndimensions, &r->series.ndims);
+        const struct tsm_expr *using = tsm_join_using(r);
+        if (using) {
+            order = tsm_using_tags(using, &r->arena, &norder);
+            r->series.dims = unite(&r->arena, r->own, r->nown, order, norder, &r->series.ndims);
+        } else {
+            r->series.dims = unite(&r->arena, r->own, r->nown, r->outer->series.dims,
+                                   r->outer->series.ndims, &r->series.ndims);
+            r->series.dims = unite(&r->arena, r->series.dims, r->series.ndims, outer->dimensions,
+                                   outer->ndimensions, &r->series.ndims);
+        }
         p->dimensions = unite(&r->arena, r->series.dims, r->series.ndims, tops, ntops,
                               &p->ndimensions);
         p->grouped = mark(&r->arena, p->dimensions, p->ndimensions, r->series.dims,
                           r->series.ndims);
         if (all_set(p->grouped, p->ndimensions))
             p->grouped = NULL;
-        p->outer = mark(&r->arena, p->dimensions, p->ndimensions, outermost->own, outermost->nown);
+        p->outer = mark(&r->arena, p->dimensions, p->ndimensions, order, norder);
         if (all_set(p->outer, p->ndimensions))
             p->outer = NULL;
     }
-    r->series.outer = mark(&r->arena, r->series.dims, r->series.ndims, outermost->own,
-                           outermost->nown);
+    r->series.outer = mark(&r->arena, r->series.dims, r->series.ndims, order, norder);
     r->groups.dims = p->dimensions;
     r->groups.ndims = p->ndimensions;
-    r->groups.outer = mark(&r->arena, p->dimensions, p->ndimensions, outermost->own,
-                           outermost->nown);
+    r->groups.outer = mark(&r->arena, p->dimensions, p->ndimensions, order, norder);
     /* Transforms over shards give the points of several series in the order of their rows. */
     int code = TSM_OK;
     if (!r->subqueries && !all_set(r->series.outer, r->series.ndims) && tsm_transforms_rows(r)) {
@@ -464,7 +470,7 @@ static int inherit(struct tsm_run *r, const struct tsm_run *outermost, struct ts
     }
     for (size_t i = 0; i < r->nsources && !code; i++)
         if (r->inner[i])
-            code = inherit(r->inner[i], outermost, err);
+            code = inherit(r->inner[i], order, norder, err);
     if (r->c->nparts)
         tsm_parts_add_dimensions(r);
     return code;
@@ -667,7 +673,7 @@ static int run_outermost(struct tsm_query_ctx *q, const struct tsm_compiled *c,
     if (!code) {
         tsm_conflict_warn_into(r);
         r->out = tsm_answer_new(sink);
-        code = inherit(r, r, err);
+        code = inherit(r, r->own, r->nown, err);
     }
     code = code ? code : tsm_push_conditions(r, err);
     code = code ? code : tsm_ranges_set(r, run_outermost, err);

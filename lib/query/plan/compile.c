@@ -13,6 +13,7 @@
 #include "query/plan/computed.h"
 #include "query/plan/keep_names.h"
 #include "query/plan/terms.h"
+#include "query/plan/using.h"
 #include "base/banned.h"
 
 #define FAIL(k, ...) TSM_COMPILE_FAIL(k, __VA_ARGS__)
@@ -330,10 +331,8 @@ static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select 
         return code;
     if (o->stmt->joins && tsm_sources_several(s->sources, s->nsources))
         return FAIL(outer, "each side of a join reads one measurement, which it names");
-    if (s->joins) {
-        c->dimensions = o->dimensions;
-        c->ndimensions = o->ndimensions;
-    }
+    if (s->joins)
+        tsm_using_group(c, o);
     if (s->ordered && s->descending != o->descending)
         return FAIL(outer, "subqueries must be ordered in the same direction as the query itself");
     c->descending = o->descending;

@@ -86,6 +86,8 @@ static int find_first(struct join *k, const struct tsm_join_key **first, struct 
 {
     *first = NULL;
     for (struct tsm_join_side *s = k->sides; s < k->sides + k->nsides; s++) {
+        if (s->using)
+            continue;
         if (s->at == s->ready && !s->ended) {
             int code = flush(k, err);
             code = code ? code : tsm_join_side_fill(s, err);
@@ -142,6 +144,14 @@ static int join_row(struct join *k, struct tsm_join_key key, struct tsm_err *err
     for (size_t i = 0; i < k->nsides; i++) {
         struct tsm_join_side *s = &k->sides[i];
         enum tsm_join_kind kind = i ? k->r->c->stmt->sources[i].join : TSM_JOIN_FULL;
+        if (s->using) {
+            uint32_t *row = &k->rows[i * k->most + k->n];
+            *row = NO_ROW;
+            if (kept && tsm_join_shared_find(s, key, row) > 1)
+                return tsm_join_ambiguous(k->r, i, &s->listed, shown_time(k, key.t), err);
+            kept = kept && (*row != NO_ROW || kind == TSM_JOIN_LEFT);
+            continue;
+        }
         struct tsm_join_key own = {.t = s->total ? tsm_join_timeless(k->r) : key.t,
                                    .series = key.series};
         bool stays = own.t != key.t; /* a total is also needed for the later rows */
@@ -157,7 +167,7 @@ static int join_row(struct join *k, struct tsm_join_key key, struct tsm_err *err
         twice = again && twice == SIZE_MAX ? i : twice;
     }
     if (twice != SIZE_MAX && partners > 1)
-        return tsm_join_ambiguous(k->r, twice, shown_time(k, key.t), err);
+        return tsm_join_ambiguous(k->r, twice, &k->r->series, shown_time(k, key.t), err);
     k->last = key;
     k->any = true;
     k->t[k->n] = shown_time(k, key.t);
@@ -177,8 +187,12 @@ int tsm_join_run(struct tsm_run *r, tsm_run_fn *run, size_t share, struct tsm_op
     k.rows = tsm_realloc_array(NULL, k.most * k.nsides, sizeof *k.rows);
     for (size_t i = 0; i < k.nsides; i++)
         tsm_join_side_init(&k.sides[i], r, i, run, share);
-    const struct tsm_join_key *first;
-    int code = find_first(&k, &first, err);
+    const struct tsm_join_key *first = NULL;
+    int code = TSM_OK;
+    for (size_t i = 0; i < k.nsides && !code; i++)
+        if (k.sides[i].using)
+            code = tsm_join_shared_read(&k.sides[i], k.sides, r->c->stmt->sources[i].alias, err);
+    code = code ? code : find_first(&k, &first, err);
     while (!code && first) {
         code = join_row(&k, *first, err);
         code = code ? code : find_first(&k, &first, err);

@@ -1,7 +1,8 @@
 /*
  * query/exec/subquery/join.h: JOIN. A join is a SELECT of its own, whose sources are the sides. Its
  * columns are theirs, as a.x and b.y. It inherits the dimensions of the SELECT that reads it, so
- * rows belong together if they have the same series and time.
+ * rows belong together if they have the same series and time. For sides with USING, see
+ * query/plan/using.h.
  */
 #ifndef TSM_QUERY_JOIN_H
 #define TSM_QUERY_JOIN_H
@@ -13,6 +14,8 @@ int tsm_join_run(struct tsm_run *r, tsm_run_fn *run, size_t share, struct tsm_op
                  struct tsm_err *err);
 
 /* join_names.c: */
+/* The list in USING, if the subquery b is a shared side of a join; otherwise NULL. */
+const struct tsm_expr *tsm_join_using(const struct tsm_run *b);
 /* Whether the name is ALIAS.column. *column may be NULL. */
 bool tsm_join_names(struct tsm_str alias, struct tsm_str name, struct tsm_str *column);
 /* Of the joined series: the aliases, as in a_b. */
@@ -20,7 +23,9 @@ struct tsm_str tsm_join_name(struct tsm_run *r);
 /* For a SELECT that reads a join: TSM_EQUERY if it names a column without its side, or a tag with
  * one. */
 int tsm_join_check_names(const struct tsm_run *r, struct tsm_err *err);
-/* TSM_EQUERY: a side has several rows for one of another side. */
-int tsm_join_ambiguous(const struct tsm_run *r, size_t side, int64_t t, struct tsm_err *err);
+/* TSM_EQUERY: a side has several rows for one of another side. paired: has the tags by which
+ * its rows are paired. */
+int tsm_join_ambiguous(const struct tsm_run *r, size_t side, const struct tsm_series_table *paired,
+                       int64_t t, struct tsm_err *err);
 
 #endif

@@ -4,6 +4,15 @@
 
 #include "base/banned.h"
 
+const struct tsm_expr *tsm_join_using(const struct tsm_run *b)
+{
+    const struct tsm_select *s = b->outer->c->stmt;
+    for (size_t i = 0; s->joins && i < s->nsources; i++)
+        if (b->outer->inner[i] == b)
+            return s->sources[i].using;
+    return NULL;
+}
+
 bool tsm_join_names(struct tsm_str alias, struct tsm_str name, struct tsm_str *column)
 {
     if (name.n <= alias.n || name.p[alias.n] != '.' || memcmp(name.p, alias.p, alias.n) != 0)
@@ -93,41 +102,46 @@ int tsm_join_check_names(const struct tsm_run *r, struct tsm_err *err)
 
 /* ---- several partners ------------------------------------------------------------------------ */
 
-static void add_missing(const struct tsm_run *join, const struct tsm_str *tags, size_t n,
+static void add_missing(const struct tsm_series_table *paired, const struct tsm_str *tags, size_t n,
                         struct tsm_name_set *missing)
 {
     for (size_t i = 0; i < n; i++)
-        if (tsm_names_find(join->series.dims, join->series.ndims, tags[i]) == SIZE_MAX)
+        if (tsm_names_find(paired->dims, paired->ndims, tags[i]) == SIZE_MAX)
             tsm_name_set_add(missing, tags[i], 0);
 }
 
-/* The tags by which the rows of a SELECT differ, and those of the join do not. */
-static void find_missing(const struct tsm_run *join, const struct tsm_run *r,
+/* The tags by which the rows of a SELECT differ, but are not paired. */
+static void find_missing(const struct tsm_series_table *paired, const struct tsm_run *r,
                          struct tsm_name_set *missing)
 {
-    add_missing(join, r->own, r->nown, missing);
+    add_missing(paired, r->own, r->nown, missing);
     if (missing->n || (r->shape->ncalls && r->shape->calls->fn != TSM_FN_RAW))
         return;
     for (size_t i = 0; i < r->plan->nunits; i++)
-        add_missing(join, r->plan->units[i].tags, r->plan->units[i].ntags, missing);
+        add_missing(paired, r->plan->units[i].tags, r->plan->units[i].ntags, missing);
     for (size_t i = 0; i < r->nsources; i++)
         if (r->inner[i])
-            find_missing(join, r->inner[i], missing);
+            find_missing(paired, r->inner[i], missing);
 }
 
-int tsm_join_ambiguous(const struct tsm_run *r, size_t side, int64_t t, struct tsm_err *err)
+int tsm_join_ambiguous(const struct tsm_run *r, size_t side, const struct tsm_series_table *paired,
+                       int64_t t, struct tsm_err *err)
 {
     char time[TSM_TIME_TEXT_MAX];
     struct tsm_str alias = r->c->stmt->sources[side].alias;
     struct tsm_name_set missing = {0};
     struct tsm_buf advice = {0};
-    find_missing(r, r->inner[side], &missing);
+    find_missing(paired, r->inner[side], &missing);
     tsm_buf_puts(&advice, missing.n ? "add " : "let it give one row for each time");
     for (size_t i = 0; i < missing.n && advice.len < 300; i++) {
         tsm_buf_puts(&advice, i ? ", " : "");
         tsm_quote_ident(&advice, missing.items[i].s);
     }
-    tsm_buf_puts(&advice, missing.n ? " to the GROUP BY after the join" : "");
+    if (missing.n && r->c->stmt->sources[side].using)
+        tsm_buf_puts(&advice, " to USING, or let it give one row for each time. The side with "
+                              "many groups comes first");
+    else if (missing.n)
+        tsm_buf_puts(&advice, " to the GROUP BY after the join");
     int n = (int)tsm_format_rfc3339(time, t);
     int code = tsm_err_set(err, TSM_EQUERY,
                            "the side %.*s of the join has several rows at %.*s: %s", (int)alias.n,

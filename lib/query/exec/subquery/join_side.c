@@ -6,6 +6,7 @@
 #include "base/account.h"
 #include "base/alloc.h"
 #include "query/exec/subquery/join.h"
+#include "query/plan/using.h"
 #include "base/banned.h"
 
 /* A side that fits is read in one go, so that no other machine waits. */
@@ -58,6 +59,11 @@ static size_t bytes_of(const struct tsm_join_side *s)
     return s->n * s->row_bytes + s->text.bytes;
 }
 
+static bool is_too_large(const struct tsm_join_side *s)
+{
+    return bytes_of(s) > s->share || s->n > UINT32_MAX / 2;
+}
+
 static void make_room(struct tsm_join_side *s, size_t n)
 {
     if (s->n + n <= s->cap)
@@ -97,7 +103,9 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
         for (size_t i = 0; i < b->n; i++, s->n++)
             s->keys[s->n] = (struct tsm_join_key){s->total ? tsm_join_timeless(s->join) : b->t[i],
                                                   b->series[i], (uint32_t)s->n};
-        if (bytes_of(s) >= s->enough)
+        if (s->using && is_too_large(s))
+            return tsm_memory_error(s->join, err);
+        if (!s->using && bytes_of(s) >= s->enough)
             hand_over(s, false);
     }
     return s->stop ? tsm_err_set(err, TSM_EPIPE, "the join has ended") : TSM_OK;
@@ -148,7 +156,7 @@ int tsm_join_side_fill(struct tsm_join_side *s, struct tsm_err *err)
     drop_ready(s);
     int code = s->job.runs ? TSM_OK : tsm_job_start(&s->job, side_main, s, err);
     while (!code && !s->ready && !s->ended) {
-        if (bytes_of(s) > s->share || s->n > UINT32_MAX / 2)
+        if (is_too_large(s))
             return tsm_memory_error(s->join, err);
         s->enough = bytes_of(s) + (step < MOST_AT_ONCE ? step : MOST_AT_ONCE);
         hand_over(s, true);
@@ -200,13 +208,13 @@ static bool is_total(const struct tsm_run *r)
     return total;
 }
 
-/* A name without an alias is a tag, which all sides have. */
+/* A name without an alias is a tag, which all sides have that are not shared. */
 static bool has_column(const struct tsm_run *join, size_t side, struct tsm_str name)
 {
     for (size_t i = 0; i < join->nsources; i++)
         if (tsm_join_names(join->c->stmt->sources[i].alias, name, NULL))
             return i == side;
-    return true;
+    return !join->c->stmt->sources[side].using;
 }
 
 void tsm_join_side_init(struct tsm_join_side *s, struct tsm_run *join, size_t number,
@@ -215,6 +223,7 @@ void tsm_join_side_init(struct tsm_join_side *s, struct tsm_run *join, size_t nu
     const struct tsm_plan *p = join->plan;
     *s = (struct tsm_join_side){.op.take = take,
                                 .join = join,
+                                .using = join->c->stmt->sources[number].using,
                                 .runner = run,
                                 .run = join->inner[number],
                                 .ncolumns = p->nfields + p->ntags,
@@ -233,7 +242,9 @@ void tsm_join_side_init(struct tsm_join_side *s, struct tsm_run *join, size_t nu
         s->columns[c].type = !own ? TSM_NONE : field ? tsm_type_of(p->fields[c].type) : TSM_STRING;
         s->row_bytes += own ? tsm_value_size(s->columns[c].type) + 1 : 0;
     }
-    s->run->out = tsm_subquery_new(join, s->run, &join->series, &s->op);
+    if (s->using)
+        s->listed.dims = tsm_using_tags(s->using, &join->arena, &s->listed.ndims);
+    s->run->out = tsm_subquery_new(join, s->run, s->using ? &s->listed : &join->series, &s->op);
 }
 
 void tsm_join_side_release(struct tsm_join_side *s)
@@ -248,6 +259,8 @@ void tsm_join_side_release(struct tsm_join_side *s)
     }
     tsm_free(s->columns);
     tsm_free(s->keys);
+    tsm_free(s->partners);
+    tsm_series_table_release(&s->listed);
     tsm_arena_release(&s->text);
     pthread_cond_destroy(&s->changed);
     pthread_mutex_destroy(&s->mutex);

@@ -3,6 +3,8 @@
  *
  * A SELECT pushes its rows, but a merge has to pull them. So each side has a thread, which stops
  * when its buffer is full. Only one of them, or the merge, goes on at any time.
+ *
+ * A shared side (query/plan/using.h) has no thread. It is read whole, and its rows are looked up.
  */
 #ifndef TSM_QUERY_JOIN_SIDE_H
 #define TSM_QUERY_JOIN_SIDE_H
@@ -12,7 +14,7 @@
 
 struct tsm_join_key {
     int64_t t;
-    uint32_t series; /* in the join's table */
+    uint32_t series; /* in the join's table; for a shared side, in `listed` */
     uint32_t row;    /* in the columns */
 };
 
@@ -33,6 +35,13 @@ struct tsm_join_side {
     /* It has one row for each group, which pairs by its tags alone. Its key has the time
      * tsm_join_timeless(). */
     bool total;
+
+    /* A shared side takes no part in the merge. Its keys are sorted by the numbers of their series,
+     * then by time, and `at` follows the row that was found last. */
+    const struct tsm_expr *using;   /* NULL: it is not shared */
+    struct tsm_series_table listed; /* its series, by the tags in USING */
+    uint32_t *partners;             /* per series of the join: the number in `listed` */
+    size_t npartners, cappartners;
 
     struct tsm_run *join, *run;
     tsm_run_fn *runner;
@@ -55,6 +64,14 @@ void tsm_join_side_init(struct tsm_join_side *s, struct tsm_run *join, size_t nu
 void tsm_join_side_release(struct tsm_join_side *s);
 /* When at == ready: drops those rows, and reads until some are ready or the side has ended. */
 int tsm_join_side_fill(struct tsm_join_side *s, struct tsm_err *err);
+
+/* join_shared.c: */
+/* Reads a shared side to its end. first: the first side of the join. TSM_EQUERY if USING does not
+ * fit their times; TSM_ELIMIT if the rows do not fit into memory. */
+int tsm_join_shared_read(struct tsm_join_side *s, const struct tsm_join_side *first,
+                         struct tsm_str alias, struct tsm_err *err);
+/* Counts the partners of a joined row, up to 2. If there is any, *row is the first one. */
+unsigned tsm_join_shared_find(struct tsm_join_side *s, struct tsm_join_key key, uint32_t *row);
 
 /* A time that comes after all others. */
 static inline int64_t tsm_join_timeless(const struct tsm_run *join)

@@ -3,6 +3,7 @@
 
 #include "query/exec/subquery/join.h"
 #include "query/plan/terms.h"
+#include "query/plan/using.h"
 #include "base/banned.h"
 
 /* What a term names, from the view of a subquery's rows. */
@@ -124,7 +125,8 @@ static int place_term(const struct tsm_run *r, struct tsm_run *b, const struct t
         if (checks)
             return refuse(k.untagged,
                           "which is no tag of each side of the join: move the "
-                          "condition into the sides that have it",
+                          "condition into the sides that have it, or join the others with "
+                          "USING (time)",
                           err);
     }
     bool goes_down = !k.values && !k.field && (k.hidden || (k.tag_columns && b->c->stmt->joins));
@@ -150,29 +152,60 @@ static int place_terms(const struct tsm_run *r, struct tsm_run *b, struct tsm_er
     return code;
 }
 
-/* An inner join would have no rows for a tag of GROUP BY that only some of its sides have. */
-static int check_groups(const struct tsm_run *r, struct tsm_err *err)
+/* A tag in USING must be one of that side, and of all sides that are not shared. */
+static int check_using(struct tsm_run *r, size_t shared, struct tsm_err *err)
 {
     const struct tsm_source *sides = r->c->stmt->sources;
-    for (size_t i = 1; i < r->nsources; i++)
-        if (sides[i].join != TSM_JOIN_INNER)
-            return TSM_OK;
-    for (const struct tsm_str *tag = r->series.dims; tag < r->series.dims + r->series.ndims;
-         tag++) {
-        const struct tsm_source *without = NULL;
-        bool with = false;
-        for (size_t i = 0; i < r->nsources; i++) {
-            without = lacks_tag(r->inner[i], *tag) ? &sides[i] : without;
-            with = with || has_tag(r->inner[i], *tag);
-        }
-        if (with && without)
-            return tsm_err_set(
-                err, TSM_EQUERY,
-                "the side %.*s of the join has no tag %.*s, so no rows would pair: choose one "
-                "value in the other side's WHERE instead of grouping by it",
-                (int)without->alias.n, without->alias.p, (int)tag->n, tag->p);
-    }
+    size_t n;
+    const struct tsm_str *tags = tsm_using_tags(sides[shared].using, &r->arena, &n);
+    for (size_t t = 0; t < n; t++)
+        for (size_t i = 0; i < r->nsources; i++)
+            if ((i == shared || !sides[i].using) && lacks_tag(r->inner[i], tags[t]))
+                return tsm_err_set(
+                    err, TSM_EQUERY, "USING names %.*s, which is no tag of the side %.*s",
+                    (int)tags[t].n, tags[t].p, (int)sides[i].alias.n, sides[i].alias.p);
     return TSM_OK;
+}
+
+/* An inner join would have no rows for a tag of GROUP BY that only some of its sides have. A tag
+ * that only a shared side has would be empty in all rows. */
+static int check_group(const struct tsm_run *r, struct tsm_str tag, struct tsm_err *err)
+{
+    const struct tsm_source *sides = r->c->stmt->sources, *without = NULL, *shared = NULL;
+    bool with = false, inner = true;
+    for (size_t i = 0; i < r->nsources; i++) {
+        if (sides[i].using) {
+            shared = has_tag(r->inner[i], tag) ? &sides[i] : shared;
+            continue;
+        }
+        without = lacks_tag(r->inner[i], tag) ? &sides[i] : without;
+        with = with || has_tag(r->inner[i], tag);
+        inner = inner && sides[i].join == TSM_JOIN_INNER;
+    }
+    if (with && without && inner)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "the side %.*s of the join has no tag %.*s, so no rows would pair: to "
+                           "apply it to every group, write it as JOIN (SELECT ...) AS %.*s "
+                           "USING (time)",
+                           (int)without->alias.n, without->alias.p, (int)tag.n, tag.p,
+                           (int)without->alias.n, without->alias.p);
+    if (!with && without && shared)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "only the side %.*s has the tag %.*s of GROUP BY, but USING applies it "
+                           "to every group: write that side first, and USING after the other",
+                           (int)shared->alias.n, shared->alias.p, (int)tag.n, tag.p);
+    return TSM_OK;
+}
+
+static int check_groups(struct tsm_run *r, struct tsm_err *err)
+{
+    int code = TSM_OK;
+    for (size_t i = 0; i < r->nsources && !code; i++)
+        if (r->c->stmt->sources[i].using)
+            code = check_using(r, i, err);
+    for (size_t i = 0; i < r->series.ndims && !code; i++)
+        code = check_group(r, r->series.dims[i], err);
+    return code;
 }
 
 int tsm_push_conditions(struct tsm_run *r, struct tsm_err *err)
@@ -182,7 +215,9 @@ int tsm_push_conditions(struct tsm_run *r, struct tsm_err *err)
         struct tsm_run *b = r->inner[i];
         if (!b)
             continue;
-        if (!b->filtered && r->c->strict)
+        if (tsm_join_using(b)) /* the conditions choose among its partners */
+            b->filter = NULL;
+        else if (!b->filtered && r->c->strict)
             code = place_terms(r, b, err);
         else if (!b->filtered)
             b->filter = r->shape->condition;
