@@ -111,6 +111,7 @@ END
 @test "a wrong use of USING is refused" {
     meters
     local by="$RANGE GROUP BY meter"
+    local nested="SELECT b.sum FROM $PRICE AS p JOIN $DAYS AS b USING (time)"
     refuses <<END
 SELECT * FROM $DAYS AS a JOIN $PRICE AS p $by # AS p USING (time)
 SELECT * FROM $DAYS AS a JOIN $PRICE AS p $RANGE AND meter = 'x' # USING (time)
@@ -126,6 +127,7 @@ SELECT * FROM $PRICE AS p USING (time) JOIN $DAYS AS a # the first side of a joi
 SELECT * FROM $PRICE AS p JOIN $DAYS AS a USING (time) $by # write that side first
 SELECT * FROM $DAYS AS a JOIN $EACH AS b USING (time) $by # add meter to USING
 SELECT * FROM $TOTAL AS a JOIN $PRICE AS p USING (time) $by # the first side has only totals
+SELECT * FROM $DAYS AS a JOIN ($nested) AS n $by # the side n of the join has no tag meter
 SELECT $COST $RANGE AND seller = 'k' # move the condition into the sides that have it
 END
 }

@@ -32,13 +32,14 @@ static bool names_side(const struct tsm_select *s, struct tsm_str name)
     return false;
 }
 
-/* Whether a measurement below r has this tag; for name.p NULL, whether there is any. */
+/* Whether a measurement below r has this tag; for name.p NULL, whether there is any. The shared
+ * sides of a join do not count, as they add no tag to its rows. */
 static bool has_tag(const struct tsm_run *r, struct tsm_str name)
 {
     for (size_t i = 0; i < r->plan->nunits; i++) {
         const struct tsm_unit *u = &r->plan->units[i];
         if (r->c->subqueries[u->source]
-                ? has_tag(r->inner[u->source], name)
+                ? !r->c->stmt->sources[u->source].using && has_tag(r->inner[u->source], name)
                 : !name.p || tsm_names_find(u->tags, u->ntags, name) != SIZE_MAX)
             return true;
     }
