@@ -20,7 +20,7 @@ enum { STATEMENTS = 30000, DEEPEST = 9, KINDS = TSM_STATEMENT_DROP_FIELD + 1 };
 static const char *const rules[128] = {
     /* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): one rule on two lines */
     ['n'] = "a;B_2;past;Future;\"verbose\";\"select\";\"a b\";\"1a\";\"a.b\";\"q\\\"\\\\\";"
-            "\"l\\n\";\"é'\";\"\";\"true\";time;$name;having;join;left;carry",
+            "\"l\\n\";\"é'\";\"\";\"true\";time;$name;having;join;left;carry;shift;using",
     ['s'] = "'x';'';'it\\'s \"';'\\\\';'a\\nb';'2024-03-04T05:06:07.000000001Z';$text",
     ['r'] = "/a/;//;/^a\\/b$/;/\\\\/x/;/\\d+\\.'/;/\\Q.\\E/",
     ['d'] = "1h;0s;90m;1h30m1ns;7u;3µ;1500ms;2w;9223372036854775807ns;$span",
@@ -37,13 +37,17 @@ static const char *const rules[128] = {
     ['m'] = "@n;@r;@n.@n;@n.@r;@n..@n;@n..@r;@n.@n.@n;@n.@n.@r",
     ['M'] = "@m;@m, @M;(@q)",
     ['j'] = "{ INNER} JOIN; LEFT{ OUTER} JOIN; FULL{ OUTER} JOIN",
-    ['J'] = "@M;@M;@M;(@q) AS a@j (@q) AS \"b c\";(@q) AS left@j (@q) AS join@j (@q) AS past",
+    ['J'] = "@M;@M;@M;(@q) AS a@j (@q) AS \"b c\";(@q) AS left@j (@q) AS join@j (@q) AS past;@U",
+    ['U'] = "(@q) AS shift{ LEFT} JOIN (@q) AS using USING (time{, a}{, \"b c\"}{, \"select\"})",
+    ['h'] = "{-}@d;{-}@y",
+    ['z'] = "{ tz('UTC')};{ shift(@h)}{ tz('UTC')}; tz('UTC') shift(@h)",
+    ['b'] = "@c;@n{ NOT} IN (@s, @f);@n{ NOT} BETWEEN @i AND @f;(@b) * least(@e, @e)",
     ['k'] = "@n{ DESC};(@e){ ASC};@k, @k",
     ['R'] = "@O;@O; ORDER BY @k@L",
     ['I'] = "@n;@n.@n;@n..@n;@n.@n.:MEASUREMENT;@n.:MEASUREMENT",
     ['g'] = "@n;*;@r;time(@d, -@d);@n, @g;time(@y, @y + @d)",
     ['l'] = "null;none;previous;linear;carry;@f;-@f",
-    ['x'] = "@e{ AS @n};@r;@x, @x",
+    ['x'] = "@e{ AS @n};@r;@x, @x;sum(@b);time_weighted_mean(@b, @d);mean(*) AS *;max(@r) AS *",
     ['W'] = "{ WHERE @c}",
     ['L'] = "{ LIMIT @i}{ OFFSET @i}",
     ['O'] = "@L; ORDER BY{ time} DESC@L; ORDER BY time@L",
@@ -55,7 +59,7 @@ static const char *const rules[128] = {
     ['D'] = "@d;INF",
     ['T'] = "{ SHARD DURATION @d}{ FUTURE LIMIT @D}{ PAST LIMIT @D}",
     ['q'] = "SELECT @x{ INTO @I} FROM @J@W{ GROUP BY @g}{ fill(@l)}{ HAVING @c}@R{ SLIMIT @i}"
-            "{ SOFFSET @i}{ tz('UTC')}",
+            "{ SOFFSET @i}@z",
     ['S'] = "@q;@q;@q;@q;EXPLAIN{ ANALYZE}{ VERBOSE} @q;DELETE FROM {@n.}@n, {@n.}@r@W;"
             "DELETE WHERE @c;DROP SERIES FROM @n@W;DROP MEASUREMENT @n;DROP SHARD @i;"
             "SHOW DATABASES;SHOW RETENTION POLICIES{ ON @n};SHOW SERIES@F@W@O;"
@@ -73,7 +77,7 @@ static const char *const rules[128] = {
             "REVOKE @P FROM @n;DROP CONTINUOUS QUERY @n ON @n;DROP SUBSCRIPTION @n ON @n.@n;"
             "DROP FIELD @n FROM @n;"
             "CREATE CONTINUOUS QUERY @n ON @n{ RESAMPLE EVERY @d FOR 3w} BEGIN SELECT @x INTO @I "
-            "FROM @J@W GROUP BY time(@d){ HAVING @c}{ fill(@l)} END;"
+            "FROM @J@W GROUP BY time(@d){ HAVING @c}{ fill(@l)}@z END;"
             "CREATE SUBSCRIPTION @n ON @n.@n DESTINATIONS ANY @s, 'http://u:p';"
             "CREATE SUBSCRIPTION @n ON @n.@n DESTINATIONS ALL @s",
 };
@@ -162,9 +166,9 @@ static bool same_expr(const struct tsm_expr *a, const struct tsm_expr *b)
 
 static bool same_sources(const struct tsm_source *a, const struct tsm_source *b, size_t n)
 {
-    return !n ||
-           (TEXT(database) && TEXT(rp) && TEXT(name) && EXPR(regex) && TEXT(alias) && SAME(join) &&
-            same_select(a->subquery, b->subquery) && same_sources(a + 1, b + 1, n - 1));
+    return !n || (TEXT(database) && TEXT(rp) && TEXT(name) && EXPR(regex) && TEXT(alias) &&
+                  SAME(join) && EXPR(using) && same_select(a->subquery, b->subquery) &&
+                  same_sources(a + 1, b + 1, n - 1));
 }
 
 static bool same_fields(const struct tsm_select_field *a, const struct tsm_select_field *b,
@@ -186,6 +190,7 @@ static bool same_select(const struct tsm_select *a, const struct tsm_select *b)
         return a == b;
     return LIST(same_fields, fields, nfields) && CLAUSES && SAME(fill) && EXPR(fill_value) &&
            TEXT(zone) && SAME(raw) && EXPR(having) && LIST(same_keys, keys, nkeys) && SAME(joins) &&
+           EXPR(shift) &&
            (a->target && b->target ? same_sources(a->target, b->target, 1) : SAME(target));
 }
 
