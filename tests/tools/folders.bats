@@ -378,8 +378,6 @@ unpack_in_place() {
         unpack_in_place
         ask_all 0 'CREATE DATABASE y'
         crash 0
-        PATH=$old:$PATH serve # A downgrade is no older copy.
-        crash 0
         tsm-inspect verify node0
     done
 }

@@ -560,7 +560,7 @@ level_is() {
 
 # next-raftd stands for a later release, in which entries do something else.
 @test "a group goes on with what is new when all members know it, and refuses who does not" {
-    local level=5
+    local level=6
     run_next() {
         tsm-raftd() { exec "$BUILD/torture/next-raftd" "$@"; }
         start "$@"

@@ -154,3 +154,37 @@ write_on() {
     [ ! -e node1/raft/found ]
     tsm-query -H "$(url 1)" -b x -f line 'SELECT count(v) FROM m' | grep count=60480i
 }
+
+@test "beside 0.5.0 a member can be downgraded, and continuous queries lack the newer forms" {
+    create() {
+        tsm-query -H "$(url 0)" \
+            "CREATE CONTINUOUS QUERY c$1 ON x BEGIN SELECT ${selects[$1]} END"
+    }
+    local n side='(SELECT max(v) FROM m GROUP BY time(1h))' rest='INTO t FROM m GROUP BY time(1h)'
+    local selects=("mean(v * w) $rest" "sum(v > 1) $rest" "least(max(v), 0) $rest"
+        "time_weighted_mean(v, 5m) $rest" "mean(*) AS * $rest" "max(v) $rest shift(1d)"
+        "max(a.max) INTO t FROM $side AS a JOIN $side AS b USING (time) GROUP BY time(1h)")
+    need_release 0.5.0
+    PATH=$old:$PATH member 1
+    member 0 --join "$(raft 1)"
+    member 2 --join "$(raft 1)"
+    formed
+    tsm-query -H "$(url 0)" 'CREATE DATABASE x'
+    for n in "${!selects[@]}"; do
+        run ! create "$n"
+        [[ $output == *'needs level 6'* ]]
+    done
+
+    crash 2
+    PATH=$old:$PATH member 2
+    formed
+    crash 2
+    tsm-inspect verify node2 # It must not take the downgrade for an older copy of the directory.
+    member 2
+    formed
+
+    crash 1
+    member 1
+    formed
+    for n in "${!selects[@]}"; do wait_until create "$n"; done
+}
