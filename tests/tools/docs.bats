@@ -9,7 +9,7 @@ load s3/store
 setup() {
     prepare
     unset TSM_USER TSM_PASSWORD
-    export no_proxy='*'
+    export no_proxy='*' PATH=$PATH:$root/examples
     mapfile -t pages < <(find "$root/README.md" "$root/docs" -name '*.md')
 }
 
@@ -397,10 +397,22 @@ tsm_files() {
     tsm-query 'DROP MEASUREMENT air'
     tsm-inspect diff --header --missing-only --measurement air restored nightly/* | tsm-ingest
     has 7 restored home air
-    shows 'web1 *41.5' "tsm-query -b telegraf 'SELECT * FROM hourly.mem'"
+    shows 'web1 *38.5' "tsm-query -b telegraf 'SELECT * FROM hourly.mem'"
     open_page getting-started.md ': sql:'
     sed 's/$timeFilter/time > now() - 1h/; s/$__interval/1m/' block.01 >panel
     shows ',41.5]' 'curl -sG a:8086/query -d db=telegraf --data-urlencode q@panel'
+}
+
+@test "docs/downsampling.md: each example gives the result that is shown" {
+    on a
+    tsm-raftd -d data
+    export TSM_DATA=data
+    open_page downsampling.md ': sh:'
+    follow
+    open_page downsampling.md ': sql:'
+    compare tsm-query -b home -f table -
+    sed '$s/$/ GROUP BY time(1d)/' block.02 | tsm-query -b home --no-header - >days
+    [ "$(cut -d , -f 3 days | xargs)" = '700 300' ]
 }
 
 # The rows of the reference's tables of functions, as CALL|RESULT.

@@ -1,0 +1,233 @@
+#!/usr/bin/env bats
+# tests/tools/downsampling.bats: examples/setup-downsampling.sh against real servers.
+# shellcheck disable=SC2016,SC2030,SC2031,SC2154 # hooks expand later; each test has its own pids
+bats_require_minimum_version 1.5.0
+
+load statements
+
+T=1704067200 # 2024-01-01, where a shard begins
+HOURS="m,h=a v=2 $T|m,h=a v=7 $((T + 3600))|m,h=b v=5 $T" # of sample
+
+downsample() { "$root/examples/setup-downsampling.sh" "$@"; }
+q() { "$BUILD/tsm-query" -b "${db:-x}" --no-header "$@"; }
+points() { printf '%s\n' "$@" | tsm-ingest -q -b "${db:-x}" --precision s; }
+unlimited() { q 'SHOW RETENTION POLICIES' | grep '^autogen,0s,'; }
+limited() { q 'SHOW RETENTION POLICIES' | grep '^autogen,720h'; }
+expired() { [ -z "$(q "SELECT * FROM m WHERE time < '2025-01-01'")" ]; }
+
+# hourly 'MEASUREMENT [CONDITION]' 'LINE|LINE…'
+hourly() {
+    q -f line "SELECT *::field FROM hourly.$1 GROUP BY *" | sed 's/000000000$//' | paste -sd '|' |
+        diff - <(echo "$2")
+}
+
+# Shards of a day make few slices.
+sample() {
+    q 'CREATE DATABASE x WITH SHARD DURATION 1d NAME autogen'
+    points "m,h=a v=1 $T" "m,h=a v=3 $((T + 1800))" "m,h=a v=7 $((T + 3600))" "m,h=b v=5 $T"
+}
+
+serve() {
+    daemon --continuous-interval 100ms "$@"
+    ready 0
+    TSM_HOST=$(url 0)
+    export TSM_HOST
+}
+
+# hook COMMANDS: they run before each tsm-query of the script, with its statements in $text.
+hook() {
+    mkdir -p bin
+    printf '%s\n' '#!/bin/bash' 'text=${*: -1}; [ "$text" != - ] || text=$(cat)' \
+        'PATH=$BUILD:$PATH' "$1" 'exec tsm-query "$@" <<<"$text"' >bin/tsm-query
+    chmod +x bin/tsm-query
+    PATH=$PWD/bin:$PATH
+}
+
+# stops STATUS MESSAGE ARGUMENT…
+stops() {
+    run "-$1" downsample "${@:3}"
+    echo "$output"
+    [[ $output == *"$2"* ]]
+    unlimited
+}
+
+@test "a dry run and a refusal change nothing" {
+    serve
+    sample
+    q 'CREATE RETENTION POLICY short ON x DURATION 9d REPLICATION 1;
+        CREATE RETENTION POLICY used ON x DURATION INF REPLICATION 1; SELECT v INTO used.m FROM m'
+    cp data/meta/meta.db before
+    stops 0 2024-01-02 -n x 30d
+    stops 2 'no duration' x 30
+    stops 2 'no duration' x 1mo
+    stops 2 'divide a day' -i 7h x 30d
+    stops 2 'whole intervals' -l 90m x 30d
+    stops 2 'RESAMPLE FOR' -l 3d x 2d
+    stops 2 'SHARD DURATION' x 12h
+    stops 2 'default policy' -p autogen x 30d
+    stops 2 'keeps only' -p short x 30d
+    stops 2 'other data' -p used x 30d
+    stops 1 'not found' y 30d
+    stops 1 'maks' -c 'maks(v)' x 30d
+    cmp data/meta/meta.db before
+    q 'CREATE CONTINUOUS QUERY c ON x BEGIN SELECT sum(v) INTO n FROM m GROUP BY time(1w) END'
+    stops 2 'would expire' x 30d
+    q 'CREATE DATABASE y WITH SHARD DURATION 90m NAME r'
+    db=y points "m v=1 $T"
+    q 'ALTER RETENTION POLICY r ON y SHARD DURATION 1d'
+    stops 2 'splits an interval' y 30d
+}
+
+@test "it stops if nothing runs continuous queries" {
+    serve --continuous-interval 0s
+    sample
+    stops 1 'no continuous query ran' -w 1s x 30d
+    [ "$(q 'SHOW DATABASES')" = x ]
+    stop 0
+    unset TSM_HOST
+    TSM_DATA=data stops 1 unchanged -w 1s x 30d
+}
+
+@test "odd names, and types that differ between measurements and shards" {
+    serve --max-row-limit 1
+    local db="a \"b\" \$c'*" next=$((T + 86400))
+    q "CREATE DATABASE \"${db//\"/\\\"}\" WITH SHARD DURATION 1d NAME \"r p\""
+    local odd=$'o\\ "d\\d/\té,name=a\\,b,t=x a\\"\\ b\\c=1,e="",name=2,t=true'
+    points "m v=1i,n_total=4i $T" "m v=2i,n_total=6i $((T + 1))" "m v=\"on\" $next" \
+        "n v=false $T" "$odd $T" 'early v=1,w=3 -1' $'text w="a,\n\n\\"b\t",x=1 '$T
+    downsample -c 'last(/_total$/) AS *, max(w) AS peak' "$db" 30d
+    hourly "m WHERE time < ${next}s" "m n_total=6i,v=1.5 $T"
+    hourly "m WHERE time >= ${next}s" "m v=\"on\" $next"
+    hourly n "n v=false $T"
+    hourly /^o/ "$odd $T"
+    hourly early 'early peak=3,v=1,w=3 -3600'
+    run -2 downsample -n "$db" 30d
+    [[ $output == *'other settings'* ]]
+    downsample -p 'by "day"' -i 1d "$db" 30d
+}
+
+@test "two types in one downsampled shard stop it, also the second time" {
+    serve
+    sample
+    points "m,h=a v=\"on\" $((T + 86400))"
+    q 'CREATE RETENTION POLICY hourly ON x DURATION INF REPLICATION 1 SHARD DURATION 1w'
+    stops 1 conflict x 30d
+    stops 1 conflict x 30d
+}
+
+@test "the comparison finds a lost measurement, series, field or hour, and a wrong value" {
+    serve
+    sample
+    points "n v=1,e=\"\" $T"
+    hook '[[ $text != "SHOW FIELD KEYS"* ]] || tsm-query -b x "$LOSS" &>/dev/null'
+    for loss in 'DELETE FROM hourly.n' "DELETE FROM hourly.m WHERE h = 'b'" \
+        'DROP FIELD e FROM hourly.n' "DELETE FROM hourly.m WHERE time > ${T}s"; do
+        LOSS=$loss stops 1 'values are missing' x 30d
+    done
+    LOSS='SELECT v + 0.000001 AS v INTO hourly.n FROM n' stops 1 'values differ' x 30d
+    q 'DELETE FROM hourly.n'
+    hook 'text=${text/"mean(*) AS *"/mean(v) AS v}; [[ $text != *"QUERY downsample"* ]] || exit 0'
+    stops 1 $'n\te\t2024' x 30d
+}
+
+@test "a warning of a missing file stops it" {
+    TSM_DATA=data sample
+    TSM_DATA=data points "n v=1 $T"
+    serve
+    stop 0
+    rm "$(find data/data -name '*.tsm' | sort | head -n 1)"
+    daemon --continuous-interval 100ms
+    TSM_DATA=data TSM_QUERY_QUIET=true stops 1 warning x 30d
+}
+
+@test "a repetition keeps whole values after a delete and after expiry; -r takes late points" {
+    serve
+    sample
+    downsample x 30d
+    q "ALTER RETENTION POLICY autogen ON x DURATION INF; DELETE FROM autogen.m WHERE time <= ${T}s"
+    stops 1 'values differ' x 30d
+    downsample -k x 30d
+    stop 0
+    serve --retention-interval 100ms
+    wait_until expired
+    downsample x 30d
+    q 'ALTER RETENTION POLICY autogen ON x DURATION INF'
+    points "m,h=b v=9 $((T + 5))" "m,h=c v=1 $T"
+    stops 1 'values differ' x 30d
+    stops 1 'values are missing' -k x 30d
+    hourly m "$HOURS"
+    downsample -r x 30d
+    hourly m "${HOURS/v=5/v=9}|m,h=c v=1 $T"
+}
+
+@test "after a kill before any statement that changes something, it can be repeated" {
+    serve
+    hook '[[ ! $text =~ ^(CREATE|DROP|ALTER)|INTO ]] || echo >>changes
+        [ "$(wc -l <changes)" != "${KILL_AT-}" ] || { kill -9 "$(<pid)"; exit 1; }'
+    for ((n = 2; ; n++)); do
+        q 'DROP DATABASE x'
+        sample
+        points "n v=1 $((T + 86400))"
+        : >changes
+        KILL_AT=$n TMPDIR=$PWD run bash -c 'echo $$ >pid; exec "$0" x 30d' \
+            "$root/examples/setup-downsampling.sh"
+        [ "$status" -eq 137 ] || break
+        unlimited
+        downsample x 30d
+        hourly /./ "$HOURS|n v=1 $((T + 86400))"
+        [ "$(q 'SHOW DATABASES')" = x ]
+    done
+    [ "$status $n" = '0 9' ]
+}
+
+@test "the continuous query goes on where the backfill ends, by the server's clock" {
+    need_clock
+    at '2024-01-01 08:30' spawn 0 tsm-raftd -d data --backup-bind none --continuous-interval 100ms
+    ready 0
+    export TSM_DATA=data
+    q 'CREATE DATABASE x'
+    for hour in {0..8}; do points "m v=1 $((T + hour * 3600))"; done
+    downsample x 30d
+    totals() { [ "$(q 'SELECT count(v), sum(v) FROM hourly.m' | cut -d , -f 2-)" = "$1" ]; }
+    totals 8,8
+    points "m v=3 $((T + 8 * 3600 + 1))" "m v=5 $((T + 4 * 3600 + 1))" "new s=\"a\" $((T + 18000))"
+    echo $(($(<offset) + 1800)) >later
+    mv later offset
+    wait_until totals 9,12
+    wait_until hourly new "new s=\"a\" $((T + 18000))"
+}
+
+@test "with authentication and TLS, and no password in arguments or output" {
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a \
+        -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out ca.pem
+    TSM_DATA=data sample
+    q -d data "CREATE USER boss WITH PASSWORD 'secret' WITH ALL PRIVILEGES;
+        CREATE USER guest WITH PASSWORD 'secret'; GRANT ALL ON x TO guest"
+    spawn 0 tsm-raftd -d data --backup-bind none --auth --tls-key tls.key --tls-certificate ca.pem
+    export TSM_HOST=https://127.0.0.1:${ports[0]} SSL_CERT_FILE=ca.pem
+    export TSM_USER=boss TSM_PASSWORD=secret
+    ready
+    TSM_USER=guest stops 1 admin x 30d
+    run -0 bash -x "$root/examples/setup-downsampling.sh" x 30d
+    [[ $output != *secret* ]]
+    hourly m "$HOURS"
+    limited
+}
+
+@test "through a proxy, over a split measurement; not while a group is down" {
+    cluster
+    TSM_HOST=$(url 2)
+    export TSM_HOST
+    q 'CREATE DATABASE x WITH SHARD DURATION 1d NAME autogen'
+    retry tsm-cluster -H "$(url 0)" place x.m --by h
+    retry tsm-cluster -H "$(url 0)" place x.n 2
+    sample
+    points "n v=\"a\" $((T + 86400))"
+    downsample x 30d
+    hourly m "$HOURS"
+    hourly n "n v=\"a\" $((T + 86400))"
+    limited
+    q 'ALTER RETENTION POLICY autogen ON x DURATION INF'
+    crash 1
+    stops 1 'group 2' x 30d
+}
