@@ -67,7 +67,7 @@ sum(i IN (1, 4)), sum(a BETWEEN 2 AND 7), sum(s NOT IN ('off')) FROM m # 2,2,2
 sum(ok = false), sum(a * ok), count(ok OR a > 0), sum(ok AND a) FROM m # 1,2,2,1
 sum(a * (a > 2)), sum((a > 0) + (b > 4)), sum(greatest(a > 5, b > 4)) FROM m # 17,5,2
 sum(a * (h = 'p')), sum(a * (h != 'p')), sum(a * (h = '')) FROM m # 5,11,1
-sum(a * (date_part('hour', time) = 7)) FROM m HAVING sum = 0 tz('Europe/Berlin') #
+* FROM (SELECT sum(a * (date_part('hour', time) = 7)) FROM m tz('Europe/Berlin')) # 11
 sum(a * (date_part('hour', time) = 6)) FROM m # 11
 sum(nothing > 1), sum(a > 1 OR nothing = 'x'), sum(a) FROM m # ,,16
 sum(nothing > 1) FROM m #
@@ -129,6 +129,33 @@ $twm(w * k), $twm(k * w) $from # 01,-2.75,-2.75
 $twm(w < 0) $from AND date_part('hour', time) < 12 # 01,0.75
 $twm(w < 0) FROM (SELECT w FROM m) WHERE $DAYS # 01,0.625
 * FROM (SELECT $twm(w * k), $twm(w) AS w $from) WHERE h = 'q' # 01,-6,-2
+END
+}
+
+@test "time_weighted_mean() of an expression reads only the history that it needs" {
+    seq -f 'm a=1,b=1 %.0f' 1600000000 1600020000 | tsm-ingest -q -d data -b x --precision s
+    put <<<'m a=2,b=3 2023-12-25'
+    daemon --max-select-points 5000
+    ready 0
+    local query=(tsm-query -H "$(url 0)" -b x -f csv)
+    run -0 "${query[@]}" "SELECT time_weighted_mean(a * b) FROM m WHERE $DAYS"
+    [[ $output == *,6 ]]
+    run ! "${query[@]}" 'SELECT time_weighted_mean(a * b) FROM m'
+}
+
+@test "expressions work with shift(), AS *, USING and a longest hold" {
+    sample
+    put <<<'n a="text",b=2 2024-01-01'
+    local week="time >= '2024-01-08' AND time < '2024-01-10'"
+    local side='(SELECT sum(a * b) FROM m)'
+    answers <<END
+sum(a * b) FROM m WHERE $week GROUP BY time(1d) shift(1w) # 08,106 09,-19
+time_weighted_mean(a * b), time_weighted_mean(b) FROM m WHERE $week AND h = 'p' shift(1w) # 08,-7,4
+time_weighted_mean(a * 3, 12h) FROM m WHERE $DAYS AND time >= '2024-01-02 06:00:00' # 02T06,-2
+sum(/b/) AS *, sum(a * b) AS p FROM m # 28,87
+sum(b), sum(p) FROM (SELECT sum(/b/) AS *, sum(a * b) AS p FROM m, n) # m,28,87 n,2,
+sum(l.sum - r.sum) FROM $side AS l JOIN $side AS r USING (time) GROUP BY h # ,-86 p,-101 q,13
+sum(l.sum - r.sum) FROM $side AS l JOIN $side AS r USING (time) WHERE h = 'q' # 13
 END
 }
 

@@ -194,7 +194,9 @@ void tsm_computed_narrow(struct tsm_compiled *c, struct tsm_str column)
     struct tsm_compiled below = *c->subqueries[0];
     for (size_t i = 0; i < below.computed; i++) {
         if (tsm_str_eq(below.fields[i].alias, column)) {
-            below.fields += i;
+            struct tsm_select_field *only = tsm_arena_alloc(c->arena, sizeof *only);
+            *only = below.fields[i];
+            below.fields = only;
             below.nfields = below.computed = 1;
             read_from(c, &below);
             return;

@@ -19,7 +19,7 @@ int tsm_computed_extract(struct tsm_compiler *k, struct tsm_expr *e);
 int tsm_computed_insert(struct tsm_compiler *k);
 
 /* c is a result of tsm_compiled_hidden() that needs only this column. If c reads the hidden
- * subquery, drops the other columns, or the whole subquery if the column is not computed. */
+ * subquery, it gets a copy with just that column, or the original sources if it is not computed. */
 void tsm_computed_narrow(struct tsm_compiled *c, struct tsm_str column);
 
 /* Finds the type of a column of the hidden subquery, whose variables must have their types. It is

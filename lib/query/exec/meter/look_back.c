@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "query/exec/window.h"
+#include "query/plan/computed.h"
 #include "query/plan/meter.h"
 #include "base/banned.h"
 
@@ -113,11 +114,25 @@ static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
     return TSM_OK;
 }
 
+/* The expression, with types, if a column that r reads is computed for an aggregate; or NULL. */
+static struct tsm_expr *expression_of(const struct tsm_run *r, struct tsm_str column)
+{
+    const struct tsm_run *b = r->inner[0];
+    for (size_t i = 0; b && i < b->c->computed; i++)
+        if (tsm_str_eq(b->c->fields[i].alias, column))
+            return b->shape->columns[i + 1].expr;
+    return NULL;
+}
+
 /* SELECT last(field) with the sources, the condition and the groups of r. */
 static struct tsm_compiled select_last(struct tsm_run *r, struct tsm_str field,
                                        enum tsm_data_type type)
 {
     struct tsm_compiled c = tsm_compiled_hidden(r->c, field, type);
+    struct tsm_expr *typed = expression_of(r, field);
+    tsm_computed_narrow(&c, field);
+    if (typed) /* the shards of a slice may have other types than those of the statement */
+        c.subqueries[0]->fields->expr = typed;
     struct tsm_expr *last = tsm_expr_new(&r->arena, TSM_EXPR_CALL);
     last->u.call.name = TSM_STR("last");
     last->u.call.nargs = c.ncalls = 1;
@@ -133,7 +148,33 @@ static struct tsm_compiled select_last(struct tsm_run *r, struct tsm_str field,
     return c;
 }
 
-/* Moves *from back to the last earlier point of each group that has points from then on. */
+/* If the last values of series without points in the range count for a meter function, returns a
+ * stored field by which those series can be listed. Returns NULL otherwise, or if there is none. */
+static const struct tsm_expr *field_of_ended_series(const struct tsm_run *r)
+{
+    const struct tsm_meter *m = r->c->meter;
+    if (!m || (m->fn == TSM_FN_INCREASE && !m->carry) || !r->inner[0] || r->inner[0]->subqueries)
+        return NULL;
+    return tsm_computed_field(expression_of(r, m->field));
+}
+
+/* Lists the groups that need a point before the range of c. */
+static int list_groups(struct tsm_run *r, tsm_select_fn *select, const struct tsm_compiled *c,
+                       struct search *k, struct tsm_err *err)
+{
+    const struct tsm_expr *field = field_of_ended_series(r);
+    if (!field)
+        return select(r->q, c, &k->sink, err);
+    struct tsm_compiled earlier = select_last(r->inner[0], field->u.var.name, field->u.var.type);
+    earlier.searches = true;
+    earlier.dimensions = c->dimensions;
+    earlier.ndimensions = c->ndimensions;
+    earlier.tmin = TSM_TIME_MIN;
+    earlier.tmax = c->tmin - 1;
+    return select(r->q, &earlier, &k->sink, err);
+}
+
+/* Moves *from back to the last earlier point of each of those groups. */
 static int search(struct tsm_run *r, tsm_select_fn *select, struct tsm_str field,
                   enum tsm_data_type type, int64_t *from, struct tsm_err *err)
 {
@@ -147,7 +188,7 @@ static int search(struct tsm_run *r, tsm_select_fn *select, struct tsm_str field
     struct tsm_compiled c = select_last(r, field, type);
     c.searches = true;
     c.tmin = *from;
-    int code = select(r->q, &c, &k.sink, err);
+    int code = list_groups(r, select, &c, &k, err);
     k.missing = k.wanted = k.groups.n;
     k.found = tsm_calloc(k.wanted + 1, sizeof *k.found);
     __int128 width = r->c->interval > TSM_HOUR ? r->c->interval : TSM_HOUR;
@@ -230,6 +271,8 @@ int tsm_look_back_meter(struct tsm_run *r, tsm_select_fn *select, int64_t *from,
     if (m->fn == TSM_FN_INTEGRAL || r->c->tmin > r->c->tmax || tsm_depends_on_start(r))
         return TSM_OK;
     if (m->fn == TSM_FN_INCREASE && !m->carry && !any_below(r, warms_up))
+        return search(r, select, m->field, m->type, from, err);
+    if (field_of_ended_series(r))
         return search(r, select, m->field, m->type, from, err);
     *from = TSM_TIME_MIN; /* series without a point in the range count, too */
     return TSM_OK;
