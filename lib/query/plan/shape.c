@@ -415,7 +415,7 @@ static int make_columns(struct tsm_shaper *k)
             col->program = tsm_program_new(k->a, e, rules, input_of, k);
             col->type = tsm_program_type(col->program);
             /* influxd takes n / 2 for an integer, and cuts off the fraction for an outer query */
-            if (k->c->strict && col->type == TSM_FLOAT)
+            if (k->c->strict && !k->c->computed && col->type == TSM_FLOAT)
                 col->data = TSM_DATA_FLOAT;
         }
     }

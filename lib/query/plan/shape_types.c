@@ -6,6 +6,7 @@
 #include "influxql/short_form.h"
 #include "query/expr/math_call.h"
 #include "query/plan/computed.h"
+#include "query/plan/keep_names.h"
 #include "base/banned.h"
 
 void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
@@ -207,10 +208,10 @@ static int find_type(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_da
 
 int tsm_shape_check_type(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_data_type *type)
 {
-    if (k->c->computed && e->kind != TSM_EXPR_VAR)
-        return tsm_computed_type(e, type, k->err);
-    int code = find_type(k, e, type);
-    if (code && k->inner) {
+    bool computed = k->c->computed && e->kind != TSM_EXPR_VAR;
+    int code = computed ? tsm_computed_type(e, type, k->err) : find_type(k, e, type);
+    /* Beside AS *, an expression is meant for the measurements whose types it fits. */
+    if (code && (computed ? tsm_is_one_of_several(k->c) : k->inner)) {
         *type = TSM_DATA_UNKNOWN;
         code = TSM_OK;
     }
