@@ -483,8 +483,8 @@ static int parse_term(struct tsm_parser *p, struct tsm_expr **e)
             p, "there is no IS NULL or IS NOT NULL: for a tag write host = '' or host != ''; any "
                "comparison of a field leaves out the rows without it, and nothing selects them");
     if (begins_case(p, *e))
-        return tsm_parser_error(p, "there is no CASE: in an aggregate a comparison is 0 or 1, as in "
-                                   "sum(w * (w > 0)); or write a SELECT for each case");
+        return tsm_parser_error(p, "there is no CASE: in an aggregate a comparison is 0 or 1, as "
+                                   "in sum(w * (w > 0)); or write a SELECT for each case");
     return TSM_OK;
 }
 

@@ -300,7 +300,9 @@ static int compile_rest(struct tsm_compiler *k)
     if (!code && tsm_expr_has(k->c->condition, TSM_EXPR_DATE_PART) && reads_timeless_rows(k->c))
         return FAIL(k, "the rows of the subquery have no time for date_part(): move the condition "
                        "into it, or give it intervals, as in GROUP BY time(1h)");
-    return code ? code : tsm_computed_insert(k);
+    if (!code && k->computed)
+        code = tsm_computed_insert(k, tsm_compiled_hidden(k->c, TSM_STR(""), TSM_DATA_UNKNOWN));
+    return code;
 }
 
 /* A strict statement has one zone, unless a subquery names its own. */

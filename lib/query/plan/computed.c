@@ -149,12 +149,10 @@ static void read_from(struct tsm_compiled *c, const struct tsm_compiled *below)
     c->subqueries[0]->stmt = s->sources->subquery;
 }
 
-int tsm_computed_insert(struct tsm_compiler *k)
+int tsm_computed_insert(struct tsm_compiler *k, struct tsm_compiled below)
 {
     struct tsm_compiled *c = k->c;
     struct rewriter w = {.k = k};
-    if (!k->computed)
-        return TSM_OK;
     for (const struct tsm_computed_column *at = k->computed; at; at = at->next)
         add_column(&w, at->field);
     for (size_t i = 0; i < c->nfields; i++)
@@ -163,7 +161,6 @@ int tsm_computed_insert(struct tsm_compiler *k)
     for (size_t i = 0; c->result && i < c->result->nkeys; i++)
         tsm_expr_walk(c->result->keys[i].expr, pass_calls_through, &w);
 
-    struct tsm_compiled below = tsm_compiled_hidden(c, TSM_STR(""), TSM_DATA_UNKNOWN);
     struct tsm_select s = *below.stmt;
     below.computed = w.n;
     for (size_t i = 0; i < w.wildcards.n; i++)

@@ -15,8 +15,9 @@ struct tsm_compiler;
 /* Replaces each expression that an aggregate in e takes by the name of a column, and records that
  * column in k. e must be a reduced copy. Other invalid arguments stay, for tsm_compile_expr(). */
 int tsm_computed_extract(struct tsm_compiler *k, struct tsm_expr *e);
-/* If columns were recorded, puts the hidden subquery between the SELECT and its compiled sources. */
-int tsm_computed_insert(struct tsm_compiler *k);
+/* Puts the subquery with the recorded columns between the SELECT and its compiled sources. It is
+ * made from `below`, a result of tsm_compiled_hidden() whose field is ignored. */
+int tsm_computed_insert(struct tsm_compiler *k, struct tsm_compiled below);
 
 /* c is a result of tsm_compiled_hidden() that needs only this column. If c reads the hidden
  * subquery, it gets a copy with just that column, or the original sources if it is not computed. */

@@ -16,11 +16,6 @@ bool tsm_select_keeps_names(const struct tsm_select *s)
     return false;
 }
 
-bool tsm_is_one_of_several(const struct tsm_compiled *c)
-{
-    return c->around ? tsm_is_one_of_several(c->around) : c->one_of_several;
-}
-
 /* The function of a call that has arguments; otherwise NULL. */
 static const struct tsm_function_row *function_of(const struct tsm_expr *e)
 {

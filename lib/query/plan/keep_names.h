@@ -25,6 +25,9 @@ int tsm_keep_names_expand(struct tsm_shaper *k, const struct tsm_select_field *f
 void tsm_keep_names_prune(struct tsm_shaper *k);
 
 /* Whether c belongs to a statement that runs once for each of several measurements. */
-bool tsm_is_one_of_several(const struct tsm_compiled *c);
+static inline bool tsm_is_one_of_several(const struct tsm_compiled *c)
+{
+    return c->around ? tsm_is_one_of_several(c->around) : c->one_of_several;
+}
 
 #endif
