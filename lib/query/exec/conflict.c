@@ -16,6 +16,13 @@ void tsm_conflict_note_shard(struct tsm_buf *shards, const struct tsm_unit *u)
     tsm_buf_add(shards, range, RANGE);
 }
 
+int64_t tsm_conflict_shards_end(const struct tsm_unit *u)
+{
+    if (u->shards.n < RANGE)
+        return INT64_MIN;
+    return (int64_t)tsm_get_be64((const uint8_t *)u->shards.p + u->shards.n - RANGE / 2);
+}
+
 static bool have_one_shard(struct tsm_str x, struct tsm_str y)
 {
     for (size_t i = 0; i + RANGE <= x.n; i += RANGE)

@@ -9,6 +9,8 @@
 
 /* Appends the times of a unit's shard, if its measurement is split: for tsm_unit.shards. */
 void tsm_conflict_note_shard(struct tsm_buf *shards, const struct tsm_unit *u);
+/* Returns the end of the last shard in u->shards, or INT64_MIN if it lists none. */
+int64_t tsm_conflict_shards_end(const struct tsm_unit *u);
 /* TSM_EQUERY: the SELECT reads such a field, and does not name the type that it wants. */
 int tsm_conflict_check(const struct tsm_run *r, struct tsm_err *err);
 

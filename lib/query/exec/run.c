@@ -10,6 +10,7 @@
 #include "query/exec/meter/meter_rows.h"
 #include "query/exec/part_groups.h"
 #include "query/exec/subquery/pushdown.h"
+#include "query/exec/meter/range_types.h"
 #include "query/exec/meter/ranges.h"
 #include "query/exec/run.h"
 #include "query/exec/source.h"
@@ -301,6 +302,8 @@ static int prepare_meter(struct tsm_run *r, struct tsm_call *call, size_t *selec
     call->meter->now = r->q->opt->now;
     call->arg = TSM_DATA_FLOAT;
     call->index = tsm_plan_field(r->plan, TSM_METER_COLUMN, TSM_DATA_FLOAT);
+    if (call->meter->hold)
+        tsm_plan_field(r->plan, TSM_METER_WEIGHT, TSM_DATA_FLOAT);
     int code = tsm_meter_compile(r->c, call->meter, &c, err);
     code = code ? code : add_sources(r, 1, *selects, err);
     code = code ? code : prepare(r->q, &c, r, &r->inner[r->nsources - 1], err);
@@ -369,6 +372,7 @@ static int prepare(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
             add_unit(r, i);
         r->subqueries = r->subqueries || r->inner[i];
     }
+    code = code ? code : tsm_range_types_choose(r, source_of(q), err);
     if (!code && r->inner[0] && r->inner[0]->c->stmt->joins)
         code = tsm_join_check_names(r, err);
     if (!code)

@@ -22,9 +22,11 @@ struct tsm_compiled {
     const struct tsm_select *stmt;
     /* The statement follows the rules of docs/extensions.md at all depths, not influxd's quirks. */
     bool strict;
-    bool looks_back;         /* a function or the fill reads before the range */
-    bool searches;           /* this SELECT finds out how far: query/exec/meter/look_back.h */
-    struct tsm_meter *meter; /* it is the hidden subquery of this function; or NULL */
+    bool looks_back;      /* a function or the fill reads before the range */
+    int64_t longest_hold; /* of time_weighted_mean(x, duration), which does not set looks_back */
+    /* The SELECT for which this one finds out how far (exec/meter/look_back.h); or NULL. */
+    const struct tsm_run *searches;
+    struct tsm_meter *meter;         /* it is the hidden subquery of this function; or NULL */
     struct tsm_select_field *fields; /* without the time; DISTINCT x has become distinct(x) */
     size_t nfields;
     struct tsm_str time_name;   /* of the time column */

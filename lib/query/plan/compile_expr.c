@@ -202,6 +202,15 @@ static int compile_integral(struct tsm_compiler *k, const struct call *c)
     return compile_symbol(k, c->name, c->args[0]);
 }
 
+/* time_weighted_mean(x, duration) has the arguments of integral(). */
+static int compile_hold(struct tsm_compiler *k, const struct call *c)
+{
+    int code = compile_integral(k, c);
+    if (!code && c->args[1]->u.integer > k->c->longest_hold)
+        k->c->longest_hold = c->args[1]->u.integer;
+    return code;
+}
+
 /* ---- transforms ------------------------------------------------------------------------------ */
 
 static int check_unit(struct tsm_compiler *k, const struct call *c)
@@ -425,6 +434,8 @@ static int compile_call(struct tsm_compiler *k, struct tsm_expr *e)
     if (row->kind == TSM_KIND_MATH)
         return compile_math(k, &c);
     k->c->ncalls++;
+    if (fn == TSM_FN_TIME_WEIGHTED_MEAN && c.nargs > 1)
+        return compile_hold(k, &c);
     k->c->looks_back = k->c->looks_back || row->before;
     switch (row->args) {
     case TSM_ARGS_FIELD:

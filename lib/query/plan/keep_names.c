@@ -74,9 +74,7 @@ static enum tsm_data_type result_of(const struct tsm_expr *e, enum tsm_data_type
 static void add_column(struct tsm_shaper *k, const struct tsm_expr *e, const struct tsm_aux *field)
 {
     struct tsm_expr *column = tsm_expr_copy(k->a, e), *call = innermost_call(column);
-    struct tsm_expr *var = call->u.call.args[0] = tsm_expr_new(k->a, TSM_EXPR_VAR);
-    var->u.var.name = field->name;
-    var->u.var.type = field->type;
+    call->u.call.args[0] = tsm_shape_variable(k, field);
     if (result_of(e, field->type) == TSM_DATA_UNKNOWN) {
         call->u.call.name = TSM_STR("last");
         call->u.call.nargs = 1;

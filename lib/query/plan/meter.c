@@ -150,6 +150,21 @@ static bool splits_seconds(const struct tsm_meter *m)
            (1U << TSM_PART_MILLISECOND | 1U << TSM_PART_MICROSECOND | 1U << TSM_PART_NANOSECOND);
 }
 
+int64_t tsm_hold_start(int64_t t, int64_t hold)
+{
+    return hold && t > TSM_TIME_MIN + hold ? t - hold : TSM_TIME_MIN;
+}
+
+static void add_weight_column(struct tsm_compiled *c)
+{
+    struct tsm_select_field *fields = tsm_arena_calloc(c->arena, 2 * sizeof *fields);
+    fields[0] = c->fields[0];
+    fields[1].expr = tsm_expr_copy(c->arena, fields[0].expr);
+    fields[1].expr->u.var.name = TSM_METER_WEIGHT;
+    c->fields = fields;
+    c->nfields = 2;
+}
+
 int tsm_meter_compile(const struct tsm_compiled *c, struct tsm_meter *m, struct tsm_compiled *out,
                       struct tsm_err *err)
 {
@@ -163,6 +178,8 @@ int tsm_meter_compile(const struct tsm_compiled *c, struct tsm_meter *m, struct 
     *out = tsm_compiled_hidden(c, TSM_METER_COLUMN, TSM_DATA_FLOAT);
     tsm_computed_narrow(out, m->field);
     out->meter = m;
+    if (m->hold)
+        add_weight_column(out);
     out->interval = c->interval;
     out->offset = c->offset;
     out->months = c->months;

@@ -13,17 +13,23 @@
 
 /* The name of the hidden subquery's column. No field can have it, because of the line break. */
 #define TSM_METER_COLUMN TSM_STR("\nmeter")
+/* With a hold limit, a second column has the time that the row's mean covers, as its weight. */
+#define TSM_METER_WEIGHT TSM_STR("\nweight")
 
 struct tsm_meter {
     enum tsm_function fn;
     struct tsm_str field;
     enum tsm_data_type type; /* the type as which the field is read */
     int64_t unit;            /* the time unit of integral(), in nanoseconds */
+    int64_t hold; /* of time_weighted_mean(): the longest time a value holds; 0: no limit */
     int64_t now;
     struct tsm_expr *when; /* the conditions on date parts, or NULL if there are none */
     uint32_t parts;        /* a bit for each date part of GROUP BY */
     bool carry;            /* fill(carry): increase() includes series that end before the range */
 };
+
+/* Returns the earliest time whose value can still hold at t. A `hold` of 0 is no limit. */
+int64_t tsm_hold_start(int64_t t, int64_t hold);
 
 /* Completes m, a call of increase(), time_weighted_mean() or integral() in c, and builds in *out
  * the internal subquery that computes it per series. Fails with TSM_EQUERY for an unsupported field

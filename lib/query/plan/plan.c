@@ -124,15 +124,27 @@ void tsm_plan_note_types(struct tsm_plan *p)
         add_types(p, &p->units[p->asked++]);
 }
 
+enum tsm_data_type tsm_unit_type(const struct tsm_unit *u, struct tsm_str name)
+{
+    const struct tsm_unit_field *f = tsm_unit_field_find(u, name);
+    if (f && f->type != TSM_DATA_UNKNOWN)
+        return f->type;
+    return tsm_names_find(u->tags, u->ntags, name) != SIZE_MAX ? TSM_DATA_TAG : TSM_DATA_UNKNOWN;
+}
+
+const struct tsm_range_type *tsm_plan_range_type(const struct tsm_plan *p, struct tsm_str name)
+{
+    if (!p->nrange_types)
+        return NULL;
+    return bsearch(&name, p->range_types, p->nrange_types, sizeof *p->range_types,
+                   tsm_names_compare);
+}
+
 static enum tsm_data_type search_type(const struct tsm_plan *p, struct tsm_str name)
 {
     enum tsm_data_type best = TSM_DATA_UNKNOWN;
     for (size_t i = 0; i < p->nunits; i++) {
-        const struct tsm_unit *u = &p->units[i];
-        const struct tsm_unit_field *f = tsm_unit_field_find(u, name);
-        enum tsm_data_type type = f ? f->type : TSM_DATA_UNKNOWN;
-        if (type == TSM_DATA_UNKNOWN && tsm_names_find(u->tags, u->ntags, name) != SIZE_MAX)
-            type = TSM_DATA_TAG;
+        enum tsm_data_type type = tsm_unit_type(&p->units[i], name);
         best = tsm_data_type_less(best, type) ? type : best;
     }
     return best;
@@ -140,6 +152,9 @@ static enum tsm_data_type search_type(const struct tsm_plan *p, struct tsm_str n
 
 enum tsm_data_type tsm_plan_type(struct tsm_plan *p, struct tsm_str name)
 {
+    const struct tsm_range_type *chosen = tsm_plan_range_type(p, name);
+    if (chosen)
+        return chosen->type;
     if (p->cache)
         return search_type(p, name);
     tsm_plan_note_types(p);

@@ -46,6 +46,13 @@ struct tsm_unit_field {
     bool hidden; /* wildcards leave this field out */
 };
 
+/* A name whose type differs between the shards of a SELECT that reads beyond its time range. */
+struct tsm_range_type {
+    struct tsm_str name;       /* first */
+    enum tsm_data_type type;   /* chosen by exec/meter/range_types.h */
+    enum tsm_data_type widest; /* over all shards, by influxd's rules */
+};
+
 struct tsm_plan_series {
     uint32_t first, nkeys; /* its keys: the first one's position in the shard, and how many */
     uint32_t key_len;      /* length of the series key, with which key `first` begins */
@@ -122,6 +129,8 @@ struct tsm_plan {
     struct tsm_name_set known; /* names of the fields and tags in the first `asked` units */
     enum tsm_data_type *types; /* of those */
     size_t captypes, asked;
+    const struct tsm_range_type *range_types; /* ascending by name; they override `types` */
+    size_t nrange_types;
     struct tsm_str *dimensions; /* ascending, distinct */
     size_t ndimensions;
     /* per dimension: the outermost query groups by it; NULL: it groups by all */
@@ -168,6 +177,14 @@ void tsm_plan_note_types(struct tsm_plan *p);
 /* The type of a field or tag over all units, by influxd's rules. A plan with a cache keeps no
  * types, so it must be asked before its series are listed. */
 enum tsm_data_type tsm_plan_type(struct tsm_plan *p, struct tsm_str name);
+/* Finds a name in p->range_types; NULL: it is not there. */
+const struct tsm_range_type *tsm_plan_range_type(const struct tsm_plan *p, struct tsm_str name);
+static inline bool tsm_data_type_is_number(enum tsm_data_type t)
+{
+    return t == TSM_DATA_FLOAT || t == TSM_DATA_INTEGER || t == TSM_DATA_UNSIGNED;
+}
+/* The type of a field, or else a tag, in one unit. */
+enum tsm_data_type tsm_unit_type(const struct tsm_unit *u, struct tsm_str name);
 /* When shards have different types for a field, one type wins. Returns whether y wins over x. */
 bool tsm_data_type_less(enum tsm_data_type x, enum tsm_data_type y);
 enum tsm_data_type tsm_data_type_of(enum tsm_type type);

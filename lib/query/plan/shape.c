@@ -34,6 +34,10 @@ static void add_name(struct collector *l, struct tsm_str name, enum tsm_data_typ
                      bool dimension)
 {
     struct tsm_shaper *k = l->k;
+    const struct tsm_range_type *chosen = dimension ? NULL : tsm_plan_range_type(k->p, name);
+    if (chosen && chosen->type == TSM_DATA_TAG)
+        return;
+    type = chosen ? chosen->type : type;
     size_t i = tsm_name_set_add(&l->known, name, dimension);
     if (i == k->nnames) {
         TSM_GROW(k->names, k->nnames + 1, l->cap);
@@ -68,14 +72,6 @@ static void collect_names(struct tsm_shaper *k)
     tsm_name_set_release(&dimensions);
     tsm_name_set_release(&l.known);
     tsm_sort(k->names, k->nnames, sizeof *k->names, compare_aux);
-}
-
-static struct tsm_expr *make_var(struct tsm_shaper *k, const struct tsm_aux *name)
-{
-    struct tsm_expr *e = tsm_expr_new(k->a, TSM_EXPR_VAR);
-    e->u.var.name = name->name;
-    e->u.var.type = name->type;
-    return e;
 }
 
 /* Whether a wildcard in this function stands for fields of this type, too. */
@@ -119,7 +115,7 @@ static int expand_call(struct tsm_shaper *k, const struct tsm_select_field *f)
         struct tsm_expr *copy = tsm_expr_copy(k->a, f->expr), *inner = copy;
         while (inner->u.call.args[0]->kind == TSM_EXPR_CALL)
             inner = inner->u.call.args[0];
-        inner->u.call.args[0] = make_var(k, n);
+        inner->u.call.args[0] = tsm_shape_variable(k, n);
         if (f->alias.n)
             name = f->alias;
         char *alias = tsm_arena_printf(k->a, "%.*s_%.*s", (int)name.n, name.p, (int)n->name.n,
@@ -160,7 +156,7 @@ static int expand_fields(struct tsm_shaper *k)
                 if (!m)
                     continue;
             }
-            tsm_shape_add_field(k, make_var(k, &k->names[n]), (struct tsm_str){0});
+            tsm_shape_add_field(k, tsm_shape_variable(k, &k->names[n]), (struct tsm_str){0});
         }
     }
     return TSM_OK;

@@ -149,6 +149,7 @@ int tsm_shape_add_call(struct tsm_shaper *k, const struct tsm_expr *e)
         c.meter = tsm_arena_alloc(k->a, sizeof *c.meter);
         *c.meter = (struct tsm_meter){
             .fn = c.fn, .field = c.field, .type = c.arg, .unit = integer_arg(inner, 1, TSM_SEC)};
+        c.meter->hold = c.fn == TSM_FN_TIME_WEIGHTED_MEAN ? integer_arg(inner, 1, 0) : 0;
         c.fn = c.fn == TSM_FN_TIME_WEIGHTED_MEAN ? TSM_FN_MEAN : TSM_FN_SUM;
     }
     c.steps = tsm_arena_alloc(k->a, c.nsteps * sizeof *c.steps);

@@ -9,6 +9,25 @@
 #include "query/plan/keep_names.h"
 #include "base/banned.h"
 
+/* A call whose result is always a float need not cut earlier floats to the integers that the range
+ * has. time_weighted_mean() also reads booleans beside numbers. */
+static void widen_argument(const struct tsm_shaper *k, struct tsm_expr *e)
+{
+    enum tsm_function fn = tsm_function_find(e->u.call.name);
+    if (fn == TSM_FUNCTIONS || tsm_function_row(fn)->result != TSM_RESULT_FLOAT)
+        return;
+    while (e->kind == TSM_EXPR_CALL && e->u.call.nargs)
+        e = e->u.call.args[0];
+    if (e->kind != TSM_EXPR_VAR ||
+        (e->u.var.type != TSM_DATA_UNKNOWN && e->u.var.type != TSM_DATA_ANY_FIELD))
+        return;
+    const struct tsm_range_type *t = tsm_plan_range_type(k->p, e->u.var.name);
+    if (t && tsm_data_type_is_number(t->widest) &&
+        (tsm_data_type_is_number(t->type) ||
+         (t->type == TSM_DATA_BOOLEAN && fn == TSM_FN_TIME_WEIGHTED_MEAN)))
+        e->u.var.type = t->widest;
+}
+
 void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
 {
     switch (e->kind) {
@@ -20,6 +39,8 @@ void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
         tsm_shape_set_types(k, e->u.paren);
         break;
     case TSM_EXPR_CALL:
+        if (k->p->nrange_types && !tsm_expr_is_math(e))
+            widen_argument(k, e);
         for (size_t i = 0; i < e->u.call.nargs; i++)
             tsm_shape_set_types(k, e->u.call.args[i]);
         break;
@@ -33,6 +54,16 @@ void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
     default:
         break;
     }
+}
+
+struct tsm_expr *tsm_shape_variable(struct tsm_shaper *k, const struct tsm_aux *name)
+{
+    struct tsm_expr *e = tsm_expr_new(k->a, TSM_EXPR_VAR);
+    e->u.var.name = name->name;
+    /* tsm_shape_set_types() may choose a wider type for the argument of a function. */
+    bool open = name->type != TSM_DATA_TAG && tsm_plan_range_type(k->p, name->name);
+    e->u.var.type = open ? TSM_DATA_ANY_FIELD : name->type;
+    return e;
 }
 
 struct betweens {
@@ -59,14 +90,9 @@ int tsm_shape_check_between(struct tsm_shaper *k)
     return b.unordered ? tsm_err_set(k->err, TSM_EQUERY, TSM_BETWEEN_NEEDS_ORDER) : TSM_OK;
 }
 
-static bool is_number(enum tsm_data_type t)
-{
-    return t == TSM_DATA_FLOAT || t == TSM_DATA_INTEGER || t == TSM_DATA_UNSIGNED;
-}
-
 bool tsm_shape_is_field(enum tsm_data_type t)
 {
-    return is_number(t) || t == TSM_DATA_STRING || t == TSM_DATA_BOOLEAN;
+    return tsm_data_type_is_number(t) || t == TSM_DATA_STRING || t == TSM_DATA_BOOLEAN;
 }
 
 /* The type of x op y, by the rules of influxql's evaluator. Unknown: there is no result. */
@@ -79,7 +105,8 @@ static enum tsm_data_type result_type(enum tsm_token op, enum tsm_data_type x, e
         return TSM_DATA_BOOLEAN;
     if (x == TSM_DATA_BOOLEAN) /* whatever type the right side has */
         return bits || op == TSM_TOK_AND || op == TSM_TOK_OR ? TSM_DATA_BOOLEAN : TSM_DATA_UNKNOWN;
-    if (!is_number(x) || !is_number(y) || op < TSM_TOK_ADD || op > TSM_TOK_BITWISE_XOR)
+    if (!tsm_data_type_is_number(x) || !tsm_data_type_is_number(y) || op < TSM_TOK_ADD ||
+        op > TSM_TOK_BITWISE_XOR)
         return TSM_DATA_UNKNOWN;
     if (x == TSM_DATA_FLOAT || y == TSM_DATA_FLOAT)
         return bits ? TSM_DATA_UNKNOWN : TSM_DATA_FLOAT;
@@ -131,7 +158,7 @@ static int check_call(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_d
         return TSM_OK;
     if (tsm_math_keeps_type(fn))
         return TSM_OK;
-    if ((fn == TSM_FN_ATAN2 || fn == TSM_FN_POW) && !is_number(second) &&
+    if ((fn == TSM_FN_ATAN2 || fn == TSM_FN_POW) && !tsm_data_type_is_number(second) &&
         second != TSM_DATA_UNKNOWN)
         return tsm_err_set(k->err, TSM_EQUERY,
                            "invalid argument type for the second argument in %s(): %s", row->name,

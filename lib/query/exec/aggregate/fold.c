@@ -13,6 +13,7 @@
 #include "query/exec/aggregate/aggregate_rows.h"
 #include "query/exec/groups.h"
 #include "query/exec/aggregate/tally.h"
+#include "query/exec/meter/meter_track.h"
 #include "base/banned.h"
 
 enum { FEW_VALUES = 128 }; /* not worth finishing yet */
@@ -20,7 +21,8 @@ enum { FEW_VALUES = 128 }; /* not worth finishing yet */
 struct group {
     struct tsm_group base; /* first */
     struct tsm_agg_source *sources;
-    struct tsm_agg_tally **tallies; /* per call; NULL: it keeps no values */
+    struct tsm_agg_tally **tallies;  /* per call; NULL: it keeps no values */
+    struct tsm_weighted_mean *means; /* per call, for its last point; NULL until needed */
     int64_t last_t;
     bool any;
 };
@@ -86,6 +88,7 @@ static void release_group(void *ctx, struct tsm_group *group)
     for (size_t c = 0; c < k->r->shape->ncalls; c++)
         tsm_agg_tally_free(g->tallies[c]);
     tsm_free(g->tallies);
+    tsm_free(g->means);
     tsm_free(g->sources);
 }
 
@@ -263,6 +266,30 @@ static void fold_rows(struct aggregate *k, struct group *g, size_t call, const s
     }
 }
 
+/* For time_weighted_mean() with a duration. Each point is a mean() of one value: the weighted mean
+ * of its rows so far. */
+static void fold_weighted(struct aggregate *k, struct group *g, size_t call,
+                          const struct tsm_batch *b, size_t from, size_t to)
+{
+    const double *means = b->columns[k->rows.agg.calls[call].field].v.f;
+    size_t weights = tsm_plan_find_field(k->r->plan, TSM_METER_WEIGHT, TSM_DATA_FLOAT);
+    struct tsm_agg_source *source = source_of(k, g, b);
+    if (!g->means) {
+        g->means = tsm_calloc(k->r->shape->ncalls, sizeof *g->means);
+        k->bytes += k->r->shape->ncalls * sizeof *g->means;
+    }
+    for (size_t i = from; i < to; i++) {
+        bool fresh;
+        int64_t interval = tsm_window_at(k->r->c, b->t[i]).start;
+        struct tsm_partial *p = point_of(k, &source->states[call], interval, &fresh);
+        if (fresh)
+            g->means[call] = (struct tsm_weighted_mean){0};
+        double mean = tsm_weighted_mean_add(&g->means[call], means[i], b->columns[weights].v.f[i],
+                                            &source->text);
+        tsm_accumulator_of(TSM_FN_MEAN)->add[TSM_FLOAT](p, &b->t[i], &mean, 1, true, &source->text);
+    }
+}
+
 /* Returns where the times before `end` stop. */
 static size_t run_end(const int64_t *t, size_t i, size_t n, int64_t end)
 {
@@ -374,6 +401,8 @@ static int take_run(struct aggregate *k, const struct tsm_batch *b, size_t from,
         const struct tsm_cells *v = &b->columns[call->field];
         if (has_other_rows(k->r, source, call->call) || call->call->before == TSM_ALL_BEFORE)
             code = take_in_range(k, g, c, b, from, to, err);
+        else if (call->call->meter && call->call->meter->hold)
+            fold_weighted(k, g, c, b, from, to);
         else if (call->method == TSM_AGG_VALUES)
             code = keep_values(k, g, c, b, from, to, err);
         else if (!ascend || v->nulls || (call->visible && k->r->shape->naux) ||

@@ -78,6 +78,15 @@ static bool warms_up(const struct tsm_run *r)
     return !r->c->carry && r->c->fill != TSM_FILL_NONE && r->c->fill != TSM_FILL_NULL;
 }
 
+bool tsm_has_own_times(const struct tsm_run *r)
+{
+    const struct tsm_shape *s = r->shape;
+    for (size_t i = 0; i < s->ncalls; i++)
+        if (tsm_function_row(s->calls[i].fn)->unfilled && s->calls[i].fn != TSM_FN_DISTINCT)
+            return true;
+    return false;
+}
+
 static bool may_search(const struct tsm_run *r)
 {
     return r->c->looks_back && tsm_compiled_nests(r->c);
@@ -166,7 +175,7 @@ static int list_groups(struct tsm_run *r, tsm_select_fn *select, const struct ts
     if (!field)
         return select(r->q, c, &k->sink, err);
     struct tsm_compiled earlier = select_last(r->inner[0], field->u.var.name, field->u.var.type);
-    earlier.searches = true;
+    earlier.searches = r;
     earlier.dimensions = c->dimensions;
     earlier.ndimensions = c->ndimensions;
     earlier.tmin = TSM_TIME_MIN;
@@ -186,7 +195,7 @@ static int search(struct tsm_run *r, tsm_select_fn *select, struct tsm_str field
                        .groups.ndims = r->plan->ndimensions,
                        .first = *from};
     struct tsm_compiled c = select_last(r, field, type);
-    c.searches = true;
+    c.searches = r;
     c.tmin = *from;
     int code = list_groups(r, select, &c, &k, err);
     k.missing = k.wanted = k.groups.n;
@@ -219,7 +228,7 @@ static bool has_no_gaps(const struct tsm_compiled *c, const struct tsm_call *cal
         if (tsm_function_row(call->steps[i].fn)->drops)
             return false;
     if (is_meter(call, TSM_FN_TIME_WEIGHTED_MEAN))
-        return !call->meter->when && !c->nparts;
+        return !call->meter->when && !call->meter->hold && !c->nparts;
     return c->carry && row->carry != TSM_CARRY_NULL && !row->gaps;
 }
 
@@ -270,6 +279,10 @@ int tsm_look_back_meter(struct tsm_run *r, tsm_select_fn *select, int64_t *from,
     *from = r->c->tmin;
     if (m->fn == TSM_FN_INTEGRAL || r->c->tmin > r->c->tmax || tsm_depends_on_start(r))
         return TSM_OK;
+    if (m->hold && !any_below(r, warms_up) && !any_below(r, tsm_has_own_times)) {
+        *from = tsm_hold_start(*from, m->hold);
+        return TSM_OK;
+    }
     if (m->fn == TSM_FN_INCREASE && !m->carry && !any_below(r, warms_up))
         return search(r, select, m->field, m->type, from, err);
     if (field_of_ended_series(r))

@@ -21,6 +21,8 @@ int tsm_look_back_meter(struct tsm_run *r, tsm_select_fn *select, int64_t *from,
 /* Returns true if a subquery of r uses LIMIT, cumulative_sum(), an aggregate of its whole range or
  * the like, so that starting its range earlier could change its later rows. */
 bool tsm_depends_on_start(const struct tsm_run *r);
+/* Whether a call of r, such as top(), gives rows at the times of points, not of intervals. */
+bool tsm_has_own_times(const struct tsm_run *r);
 
 /* Counts the call's nested transforms that compare consecutive points, as difference() does, from
  * the innermost up to the first of another kind. */

@@ -14,7 +14,7 @@ enum { BATCH = 1024 };
 
 struct tsm_meter_row {
     int64_t t;
-    double v;
+    double v, held;
     uint32_t series;
 };
 
@@ -25,8 +25,9 @@ int tsm_meter_rows_add(struct tsm_meter_rows *k, struct tsm_meter_track *track, 
         return tsm_memory_error(k->r, err);
     TSM_GROW(k->rows, k->n + track->n, k->cap);
     for (size_t i = 0; i < track->n; i++)
-        k->rows[k->n++] = (struct tsm_meter_row){
-            track->cells[i].t, tsm_meter_value(k->r->c->meter, &track->cells[i]), series};
+        k->rows[k->n++] = (struct tsm_meter_row){track->cells[i].t,
+                                                 tsm_meter_value(k->r->c->meter, &track->cells[i]),
+                                                 (double)track->cells[i].held, series};
     tsm_meter_track_release(track);
     return TSM_OK;
 }
@@ -45,13 +46,16 @@ int tsm_meter_rows_flush(struct tsm_meter_rows *k, struct tsm_err *err)
     size_t ncolumns = k->r->plan->nfields + k->r->plan->ntags;
     struct {
         int64_t t[BATCH];
-        double v[BATCH];
+        double v[BATCH], held[BATCH];
         uint32_t series[BATCH];
         struct tsm_cells columns[];
     } *to = tsm_alloc(sizeof *to + ncolumns * sizeof *to->columns);
     for (size_t i = 0; i < ncolumns; i++)
         to->columns[i] = (struct tsm_cells){.type = TSM_NONE};
     to->columns[k->r->shape->aux->index] = (struct tsm_cells){.type = TSM_FLOAT, .v.f = to->v};
+    if (k->r->c->meter->hold)
+        to->columns[k->r->shape->aux[1].index] = (struct tsm_cells){.type = TSM_FLOAT,
+                                                                    .v.f = to->held};
     if (k->n)
         qsort_r(k->rows, k->n, sizeof *k->rows, compare_rows, k->r);
     int code = TSM_OK;
@@ -61,6 +65,7 @@ int tsm_meter_rows_flush(struct tsm_meter_rows *k, struct tsm_err *err)
         for (; i < k->n && b.n < BATCH && all[k->rows[i].series].outer == answer; i++, b.n++) {
             to->t[b.n] = k->rows[i].t;
             to->v[b.n] = k->rows[i].v;
+            to->held[b.n] = k->rows[i].held;
             to->series[b.n] = k->rows[i].series;
         }
         code = k->next->take(k->next, &b, err);

@@ -139,8 +139,9 @@ static int read_piece(struct scan *k, struct thread *t, struct stretch *s, const
 static int read_earlier(struct scan *k, struct thread *t, struct stretch *s, const struct piece *p,
                         struct tsm_err *err)
 {
-    int64_t lo, hi;
+    int64_t lo, hi, oldest = tsm_hold_start(k->r->c->tmin, k->r->c->meter->hold);
     tsm_key_range(p->unit->shard, key_of(k, p), &lo, &hi);
+    lo = lo < oldest ? oldest : lo;
     lo = s->any && s->last.t > lo ? s->last.t : lo;
     if (lo > hi || lo >= k->r->c->tmin)
         return TSM_OK;

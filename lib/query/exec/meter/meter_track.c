@@ -205,6 +205,8 @@ static int add_time(struct tsm_meter_worker *w, struct tsm_meter_track *k, struc
 {
     const struct tsm_compiled *c = w->r->c;
     int code = TSM_OK;
+    if (c->meter->hold && p.t < tsm_hold_start(q.t, c->meter->hold))
+        q.t = p.t + c->meter->hold;
     for (int64_t t = p.t < c->tmin ? c->tmin : p.t; t < q.t && t <= c->tmax && !code; t = k->to) {
         code = enter(w, k, t, err);
         if (k->current == SIZE_MAX)
@@ -274,13 +276,27 @@ int tsm_meter_add_ends(struct tsm_meter_worker *w, struct tsm_meter_track *k,
     return t <= c->tmax && t == first.t ? enter(w, k, t, err) : TSM_OK;
 }
 
-double tsm_meter_value(const struct tsm_meter *m, const struct tsm_meter_cell *cell)
+static long double long_value(const struct tsm_exact *sum)
 {
     double parts[MOST_PARTS];
-    size_t n = m->fn == TSM_FN_TIME_WEIGHTED_MEAN ? tsm_exact_parts(&cell->sum, parts, MOST_PARTS)
-                                                  : 0;
+    size_t n = tsm_exact_parts(sum, parts, MOST_PARTS);
     if (n == 0 || n == SIZE_MAX)
+        return tsm_exact_value(sum);
+    return (long double)parts[0] + (n > 1 ? parts[1] : 0);
+}
+
+double tsm_meter_value(const struct tsm_meter *m, const struct tsm_meter_cell *cell)
+{
+    if (m->fn != TSM_FN_TIME_WEIGHTED_MEAN || !cell->held)
         return tsm_exact_value(&cell->sum);
-    return (double)(((long double)parts[0] + (n > 1 ? parts[1] : 0)) /
-                    ((long double)cell->held * WEIGHT));
+    return (double)(long_value(&cell->sum) / ((long double)cell->held * WEIGHT));
+}
+
+double tsm_weighted_mean_add(struct tsm_weighted_mean *w, double mean, double held,
+                             struct tsm_arena *a)
+{
+    double weight = held * WEIGHT, area = mean * weight;
+    tsm_exact_add(&w->area, (double[]){area, fma(mean, weight, -area)}, 2, a);
+    tsm_exact_add(&w->weight, &weight, 1, a);
+    return (double)(long_value(&w->area) / long_value(&w->weight));
 }

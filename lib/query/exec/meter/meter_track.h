@@ -60,6 +60,14 @@ int tsm_meter_add_ends(struct tsm_meter_worker *w, struct tsm_meter_track *k,
 
 double tsm_meter_value(const struct tsm_meter *m, const struct tsm_meter_cell *cell);
 
+/* The means of several series in one interval, weighted by their held time. Zero it before use. */
+struct tsm_weighted_mean {
+    struct tsm_exact area, weight;
+};
+/* Adds a series' mean over `held` nanoseconds, and returns the mean of all so far. */
+double tsm_weighted_mean_add(struct tsm_weighted_mean *w, double mean, double held,
+                             struct tsm_arena *a);
+
 static inline union tsm_num tsm_meter_number(const struct tsm_cells *c, size_t i)
 {
     return c->type == TSM_BOOLEAN ? (union tsm_num){.f = c->v.b[i] != 0}

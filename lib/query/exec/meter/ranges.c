@@ -75,7 +75,8 @@ static int64_t greatest(int64_t x, int64_t y)
 /* Whether the rows that r reads go to a search as they are. That needs each of them whole. */
 static bool feeds_search(const struct tsm_run *r)
 {
-    return r->outer ? !r->c->ncalls && !r->c->meter && feeds_search(r->outer) : r->c->searches;
+    return r->outer ? !r->c->ncalls && !r->c->meter && feeds_search(r->outer)
+                    : r->c->searches != NULL;
 }
 
 static struct tsm_window window_of(const struct tsm_run *r, int64_t t)
@@ -110,6 +111,34 @@ static struct range range_below(const struct tsm_run *b, struct range wanted, bo
     return (struct range){greatest(read.min, c->own_tmin), least(read.max, c->own_tmax)};
 }
 
+struct tsm_period tsm_range_asked(const struct tsm_run *r)
+{
+    if (!r->outer)
+        return (struct tsm_period){r->c->tmin, r->c->tmax};
+    struct tsm_period outer = tsm_range_asked(r->outer);
+    struct range own = range_below(r, (struct range){outer.min, outer.max}, true);
+    tsm_shift_range(r->c->shift, &own.min, &own.max);
+    return (struct tsm_period){own.min, own.max};
+}
+
+static bool has_calls_below(const struct tsm_compiled *c)
+{
+    for (size_t i = 0; i < c->stmt->nsources; i++)
+        if (c->subqueries[i] && (c->subqueries[i]->ncalls || has_calls_below(c->subqueries[i])))
+            return true;
+    return false;
+}
+
+/* The earliest time that c may need for its rows from `start` on. */
+static int64_t look_back_limit(const struct tsm_compiled *c, int64_t start)
+{
+    if (c->meter && c->meter->hold) /* the outer SELECT has already moved the start */
+        return start;
+    if (c->looks_back || (c->longest_hold && has_calls_below(c)))
+        return TSM_TIME_MIN;
+    return c->longest_hold ? tsm_hold_start(start, c->longest_hold) : start;
+}
+
 void tsm_ranges_of_shards(struct tsm_run *r)
 {
     struct tsm_compiled *c = r->c;
@@ -119,7 +148,7 @@ void tsm_ranges_of_shards(struct tsm_run *r)
         all = r->outer ? range_below(r, all, true) : (struct range){c->tmin, c->tmax};
         if (r->outer)
             tsm_shift_range(c->shift, &all.min, &all.max);
-        all.min = c->looks_back ? TSM_TIME_MIN : all.min;
+        all.min = look_back_limit(c, all.min);
         all.max = c->look_back && c->descending ? TSM_TIME_MAX : all.max;
         all.max = c->meter ? tsm_meter_reach(c->meter, all.max) : all.max;
     }
@@ -161,14 +190,6 @@ static void drop_earlier_shards(struct tsm_run *r)
     p->nunits = n;
 }
 
-static bool has_own_times(const struct tsm_shape *s)
-{
-    for (size_t i = 0; i < s->ncalls; i++)
-        if (tsm_function_row(s->calls[i].fn)->unfilled && s->calls[i].fn != TSM_FN_DISTINCT)
-            return true;
-    return false;
-}
-
 int tsm_ranges_set(struct tsm_run *r, tsm_select_fn *select, struct tsm_err *err)
 {
     if (!r->c->strict) {
@@ -186,7 +207,7 @@ int tsm_ranges_set(struct tsm_run *r, tsm_select_fn *select, struct tsm_err *err
             continue;
         struct range wanted = range_of_calls(r, b);
         wanted.min = least(wanted.min, from);
-        struct range read = range_below(b, wanted, has_own_times(b->shape));
+        struct range read = range_below(b, wanted, tsm_has_own_times(b));
         b->c->tmin = b->c->shown_tmin = read.min;
         b->c->tmax = read.max;
         tsm_shift_range(b->c->shift, &b->c->tmin, &b->c->tmax);

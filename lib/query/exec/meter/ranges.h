@@ -4,6 +4,8 @@
 
 #include "query/exec/meter/look_back.h"
 
+/* Returns the range that a strict SELECT would read if nothing in its statement looked back. */
+struct tsm_period tsm_range_asked(const struct tsm_run *r);
 /* Sets the time range that selects r's shards. Call it before r's sources are opened. */
 void tsm_ranges_of_shards(struct tsm_run *r);
 /* Sets the time ranges of r's subqueries, once all SELECTs have their GROUP BY and conditions. */

@@ -417,9 +417,14 @@ static void meter(struct packer *p, struct tsm_run *r)
     m->when = expression(p, m->when);
     m->parts = (uint32_t)number(p, m->parts, (1U << TSM_DATE_PARTS) - 1);
     m->carry = flag(p, m->carry);
-    p->bad = p->bad || !tsm_function_row(m->fn)->meter || !r->nested || s->ncalls || s->naux != 1 ||
-             s->aux->type != TSM_DATA_FLOAT || s->aux->index == SIZE_MAX ||
-             r->c->tmax > TSM_TIME_MAX ||
+    if (s->naux == 2) { /* 0.5.0 refuses both the column of weights and the duration */
+        m->hold = (int64_t)number(p, (uint64_t)m->hold, INT64_MAX);
+        p->bad = p->bad || m->fn != TSM_FN_TIME_WEIGHTED_MEAN || s->aux[1].type != TSM_DATA_FLOAT ||
+                 s->aux[1].index == SIZE_MAX;
+    }
+    p->bad = p->bad || !tsm_function_row(m->fn)->meter || !r->nested || s->ncalls ||
+             s->naux != (m->hold ? 2 : 1) || s->aux->type != TSM_DATA_FLOAT ||
+             s->aux->index == SIZE_MAX || r->c->tmax > TSM_TIME_MAX ||
              !tsm_function_row_takes(tsm_function_row(m->fn), m->type) ||
              tsm_plan_find_field(r->plan, m->field, m->type) == SIZE_MAX ||
              (m->when && !is_complete(m->when));

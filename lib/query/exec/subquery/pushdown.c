@@ -98,7 +98,7 @@ static int refuse(const struct tsm_expr *name, const char *why, struct tsm_err *
 
 static bool is_search(const struct tsm_run *r)
 {
-    return r->outer ? is_search(r->outer) : r->c->searches;
+    return r->outer ? is_search(r->outer) : r->c->searches != NULL;
 }
 
 static int place_term(const struct tsm_run *r, struct tsm_run *b, const struct tsm_expr *term,

@@ -1,0 +1,132 @@
+#!/usr/bin/env bats
+# tests/tools/look_back.bats: what a statement takes from before its range: values that hold for a
+# limited time, and the types of names.
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own pids
+bats_require_minimum_version 1.5.0
+
+load statements
+
+RANGE="time >= '2024-02-05' AND time < '2024-02-08'" # a shard begins with it
+DAILY="$RANGE GROUP BY time(1d)"
+HELD='time_weighted_mean(w, 12h)'
+
+# On the 5th, a holds 10 for 6 hours, and b holds 40 for 12. On the 7th, b holds 8 for 4 and 0 for 12.
+readings() {
+    cat <<END
+m,h=c w=1000 2023-01-01
+m,h=a w=10 2024-02-04 18:00
+m,h=b w=40 2024-02-05 12:00
+m,h=b w=8 2024-02-07 00:00
+m,h=b w=0 2024-02-07 04:00
+END
+}
+
+# days QUERY A B C: the query gives these values for the days of RANGE.
+days() {
+    gives "$1" "2024-02-05,$2 2024-02-06,$3 2024-02-07,$4"
+}
+
+check_holding() {
+    local from
+    for from in m '(SELECT w FROM m)' '(SELECT max(w) AS w FROM m GROUP BY time(1h), h)'; do
+        days "SELECT $HELD FROM $from WHERE $DAILY" 30 '' 2
+        gives "SELECT $HELD FROM $from WHERE $DAILY fill(none) ORDER BY time DESC" \
+            '2024-02-07,2 2024-02-05,30'
+    done
+    days "SELECT $HELD FROM m WHERE $DAILY fill(carry)" 30 '' 2
+    days "SELECT $HELD FROM m WHERE $DAILY fill(linear)" 30 16 2
+    days "SELECT $HELD, time_weighted_mean(*, 6h), max(w) FROM m WHERE $DAILY" 30,40,40 ,, 2,3.2,8
+    days "SELECT time_weighted_mean(w > 5, 12h) FROM m WHERE $DAILY" 1 '' 0.25
+    days "SELECT $HELD FROM m WHERE date_part('hour', time) < 8 AND $DAILY" 10 '' 4
+    days "SELECT $HELD FROM m WHERE $DAILY shift(1d)" 10 30 ''
+    days "SELECT time_weighted_mean(w, 15000w) FROM m WHERE h = 'c' AND $DAILY" 1000 1000 1000
+    gives "SELECT $HELD FROM m WHERE $RANGE GROUP BY date_part('day', time)" \
+        '2024-02-05,30,5 2024-02-05,2,7'
+    gives "SELECT difference($HELD) FROM m WHERE time >= '2024-02-07' AND $DAILY" 2024-02-07,-28
+    gives "SELECT $HELD FROM m WHERE time >= '2024-02-04' AND time < '2024-02-06'" 2024-02-04,25
+    gives "SELECT $HELD FROM m WHERE time >= '2024-02-06' AND time < '2024-02-07'" ''
+}
+
+# Each field but t changes its type after the first line, and room becomes a tag.
+changed_types() {
+    cat <<END
+d,h=a state=1,room="hall",t=5,n=0.5,up=0.25,gone=7 2024-01-22
+d,h=b,room=hall state="ajar",t=18 2024-01-30
+d,h=b,room=hall state="open",t=20 2024-02-06
+d,h=b,room=hall state="shut",t=23 2024-02-07
+d,h=a n=3i,up=true 2024-02-06
+END
+}
+
+check_types() {
+    local from hall="WHERE room = 'hall' AND $DAILY"
+    for from in d '(SELECT * FROM d)' '(SELECT state, t, n, gone FROM d)'; do
+        days "SELECT last(state), last(gone) FROM $from WHERE $DAILY fill(carry)" ajar,7 open,7 shut,7
+        days "SELECT last(/state/) FROM $from WHERE $DAILY fill(carry)" ajar open shut
+        days "SELECT last(t) FROM $from WHERE state = 'open' AND $DAILY fill(carry)" '' 20 20
+        days "SELECT last(t) FROM $from $hall fill(carry)" 18 20 23
+        days "SELECT increase(t), time_weighted_mean(t) FROM $from $hall" ,18 2,20 3,23
+        gives "SELECT difference(last(t)) FROM $from $hall" '2024-02-06,2 2024-02-07,3'
+        days "SELECT time_weighted_mean(state = 'ajar') FROM $from WHERE $DAILY" 1 0 0
+        days "SELECT last(n) & 1 FROM $from WHERE $DAILY fill(carry)" 0 1 1
+        days "SELECT mean(n), increase(/^n/) FROM $from WHERE $DAILY fill(carry)" 0.5,0 3,2.5 3,0
+        gives "SELECT last(state) FROM $from WHERE time >= '2024-03-01' AND time < '2024-03-02'
+            GROUP BY time(1d) fill(carry)" 2024-03-01,shut
+    done
+    days "SELECT time_weighted_mean(up), last(up) FROM d WHERE $DAILY" 0.25, 1,true 1,
+    days "SELECT last(state::float) FROM d WHERE $DAILY fill(carry)" 1 1 1
+    days "SELECT last(state) FROM d WHERE $DAILY fill(carry) shift(2w)" 1 1 1
+}
+
+# split_cluster [PROGRAMS]: both data sets are split over two groups, and `ask` goes to their proxy.
+split_cluster() {
+    local key fields date
+    cluster "$@"
+    ask() { tsm-query -H "$(url 2)" -b x -f csv --no-header --precision rfc3339 "$1"; }
+    ask 'CREATE DATABASE x'
+    tsm-cluster -H "$(url 0)" place x.m --by h
+    tsm-cluster -H "$(url 0)" place x.d --by h
+    { readings && changed_types; } | while read -r key fields date; do
+        echo "$key $fields $(date -ud "$date" +%s)"
+    done | curl -fsS "$(url 2)/write?db=x&precision=s" --data-binary @-
+    for key in 0 1; do
+        [[ $(tsm-query -H "$(url "$key")" -b x 'SHOW SERIES') == *d,h=*m,h=* ]]
+    done
+}
+
+# bats test_tags=quick
+@test "a value holds for the duration, and series are weighted by their held time" {
+    readings | put
+    check_holding
+    refuses <<END
+SELECT time_weighted_mean(w, 0s) FROM m # must be positive
+SELECT time_weighted_mean(w, 15) FROM m # must be a duration
+SELECT time_weighted_mean(w, 1m, 1m) FROM m # invalid number of arguments
+END
+}
+
+@test "shards before the duration are not opened" {
+    readings | put
+    local files=(data/data/x/autogen/1/*.tsm)
+    echo damaged >"${files[0]}"
+    run ! ask "SELECT time_weighted_mean(w) FROM m WHERE $DAILY"
+    days "SELECT $HELD, time_weighted_mean(w * 2, 12h) FROM m WHERE $DAILY" 30,60 , 2,4
+}
+
+@test "the shards of the range decide the types of names" {
+    changed_types | put
+    check_types
+}
+
+@test "a proxy over split measurements gives the same answers" {
+    split_cluster
+    check_holding
+    check_types
+}
+
+@test "a group of release 0.5.0 refuses the duration, and reads the types of the range" {
+    need_release 0.5.0
+    split_cluster "$old"
+    refuses <<<"SELECT $HELD FROM m WHERE $DAILY # needs a release after 0.5.0"
+    check_types
+}
