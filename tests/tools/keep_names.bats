@@ -56,6 +56,7 @@ count(*)|2i|2i|2i
 percentile(*, 95)|false|4i|"off"
 increase(*)|false|1|"off"
 time_weighted_mean(*)|0.5|3.5|"off"
+time_weighted_mean(*, 15m)|0.5|3.5|"off"
 integral(*, 1h)|false|1.75|"off"
 pow(mean(*), 2)|false|12.25|"off"
 abs(max(*))|false|4i|"off"
@@ -112,8 +113,8 @@ END
     shows 'SELECT mean(*) AS * FROM /[is]/ WHERE time >= 100d AND time < 101d shift(100d)' \
         'i value=3.5 8640000' 's value="off" 8640000'
     shows "SELECT mean(*) AS *, sum(kwh * value) AS p, sum(value * 2) AS d FROM /.*/ $HOURS" \
-        "${MEANS[0]}" 'f,h=a kwh=12,note="y",value=1.5,p=38,d=6 0' 'f,h=b value=8,d=16 3600' \
-        'i,value=t value=3.5,d=14i 0' "${MEANS[4]}"
+        'b value=false,d=2i 0' 'f,h=a kwh=12,note="y",value=1.5,p=38,d=6 0' \
+        'f,h=b value=8,d=16 3600' 'i,value=t value=3.5,d=14i 0' "${MEANS[4]}"
 }
 
 @test "INTO converts numbers whose type changes between shards, and warns of other changes" {
@@ -122,6 +123,12 @@ END
     run -0 ask "$COPY"
     [[ $output == *'left out: field "v" is read as float, but has type string in t'* ]]
     shows 'SELECT * FROM hourly.n' 'n v=1.5 0'
+}
+
+@test "the types in the range count, not those that a function finds before it" {
+    ingest <<<$'a v=1 0\na v="x" 864000\nb v="x" 0\nb v=2 864000'
+    shows 'SELECT time_weighted_mean(*) AS * FROM a, b WHERE time >= 10d AND time < 11d' \
+        'a v="x" 864000' 'b v=2 864000'
 }
 
 @test "a type conflict in the target fails the statement after all other points are written" {
