@@ -2,7 +2,9 @@
 
 The data is the house of house.c, compacted. A figure is the median CPU time of tsm-query over
 RUNS runs, in which the two sides of a comparison take turns. A second table has a daemon's response
-times over 500,000 rows, with and without --max-select-points. The argument `limit` runs only that.
+times over 500,000 rows, with and without --max-select-points. A third compares mean(a * b) with its
+subquery over 5 million rows, as the house has only one field. The arguments `house`, `limit` and
+`product` choose among the tables.
 
 DAYS: 1826 unless given. RUNS: 9 unless given."""
 
@@ -22,6 +24,7 @@ from raftd import Raftd  # noqa: E402
 BUILD = os.path.abspath(os.environ["BUILD"])
 DAYS = int(os.environ.get("DAYS", "1826"))
 RUNS = int(os.environ.get("RUNS", "9"))
+PRODUCT_ROWS = 5_000_000
 END = f"'2020-01-01' + {DAYS}d"
 ALL = f"time >= '2020-01-01' AND time < {END}"
 LAST_DAY = f"time >= {END} - 1d AND time < {END}"
@@ -39,6 +42,11 @@ def join(first: str, second: str) -> tuple[str, str]:
 
 def rows(name: str) -> str:
     return f"SELECT value AS x FROM {name} WHERE time < '2021-01-01' GROUP BY sensor"
+
+
+def product(rest: str) -> tuple[str, str]:
+    return (f"SELECT mean(a * b) FROM m {rest}",
+            f"SELECT mean(x) FROM (SELECT a * b AS x FROM m) {rest}")
 
 
 # name: the new form, what it is compared with
@@ -81,8 +89,23 @@ def measure(directory: str) -> None:
                     '"$1/bench/house" "$2" | "$1/tsm-ingest" -q -d "$3" -b home; '
                     '"$1/tsm-compact" -q -d "$3" --cold 0',
                     "extensions", BUILD, str(DAYS), directory], check=True)
+    compare(directory, PAIRS)
+
+
+def measure_product(directory: str) -> None:
+    command = [f"{BUILD}/tsm-ingest", "-q", "-d", directory, "-b", "home", "--precision", "s"]
+    lines = "".join(f"m,host=h{i % 10} a={i * 7919 % 500009}.5,b={i % 97} {i}\n"
+                    for i in range(PRODUCT_ROWS))
+    subprocess.run(command, input=lines, text=True, check=True)
+    subprocess.run([f"{BUILD}/tsm-compact", "-q", "-d", directory, "--cold", "0"], check=True)
+    hourly = f"WHERE time >= 0 AND time < {PRODUCT_ROWS}s GROUP BY time(1h), host"
+    compare(directory, {"mean(a * b); its subquery": product(""),
+                        "the same by hour and host": product(hourly)})
+
+
+def compare(directory: str, pairs: dict[str, tuple[str, str]]) -> None:
     print("\n| the new form; beside it | CPU, ms | beside it | ratio |\n|---|---:|---:|---:|")
-    for name, pair in PAIRS.items():
+    for name, pair in pairs.items():
         runs = [[cpu(directory, text) for text in pair] for _ in range(RUNS)]
         new, old = (statistics.median(side) for side in zip(*runs, strict=True))
         print(f"| {name} | {new:,.1f} | {old:,.1f} | {new / old:.2f} |", flush=True)
@@ -112,7 +135,7 @@ def measure_limit(directory: str) -> None:
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as work:
-        if sys.argv[1:] != ["limit"]:
-            measure(f"{work}/house")
-        measure_limit(work)
+    tables = {"house": measure, "limit": measure_limit, "product": measure_product}
+    for table in sys.argv[1:] or tables:
+        with tempfile.TemporaryDirectory() as work:
+            tables[table](work)
