@@ -4,13 +4,13 @@ export const KEYWORDS = (
     "SELECT FROM WHERE GROUP BY ORDER LIMIT OFFSET SLIMIT SOFFSET AND OR AS DESC ASC fill( time( now() " +
     "tz( INTO SHOW DATABASES MEASUREMENTS SERIES TAG KEYS VALUES FIELD KEY WITH CARDINALITY EXACT ON " +
     "RETENTION POLICIES SHARDS STATS DIAGNOSTICS QUERIES USERS EXPLAIN ANALYZE " +
-    "HAVING JOIN LEFT FULL carry IN NOT BETWEEN"
+    "HAVING JOIN LEFT FULL USING carry IN NOT BETWEEN shift("
 ).split(" ");
 export const FUNCTIONS = (
     "count( mean( median( mode( spread( stddev( sum( integral( distinct( min( max( first( last( " +
     "percentile( sample( top( bottom( derivative( non_negative_derivative( difference( elapsed( " +
     "moving_average( cumulative_sum( exponential_moving_average( holt_winters( abs( round( floor( " +
-    "ceil( sqrt( log10( pow( date_part( date_trunc( increase( time_weighted_mean("
+    "ceil( sqrt( log10( pow( date_part( date_trunc( increase( time_weighted_mean( least( greatest("
 ).split(" ");
 const RESERVED = (
     "ALL ALTER ANALYZE AND ANY AS ASC BEGIN BY CARDINALITY CONTINUOUS CREATE DATABASE DATABASES " +
@@ -75,7 +75,7 @@ function fieldsOf(columns) {
     const found = [];
     // Each kind of word in turn; only the last two are wanted.
     const word =
-        /\bAS\s+(?:"(?:[^"\\]|\\.)*"|\w+)|(?:::|\$)\w+|'(?:[^'\\]|\\.)*'|\w+\s*\(|\bDISTINCT\b|("(?:[^"\\]|\\.)*"|\b[a-z_][\w.]*)|(\*|\/(?:[^/\\]|\\.)+\/)/giy;
+        /\bAS\s+(?:"(?:[^"\\]|\\.)*"|\w+)|\bAS\s*\*|~\s*\/(?:[^/\\]|\\.)*\/|(?:::|\$)\w+|'(?:[^'\\]|\\.)*'|\w+\s*\(|\b(?:DISTINCT|AND|OR|TRUE|FALSE)\b|("(?:[^"\\]|\\.)*"|\b[a-z_][\w.]*)|(\*|\/(?:[^/\\]|\\.)+\/)/giy;
     for (let at = 0; at < columns.length; ) {
         word.lastIndex = at;
         const [all, name, several] = word.exec(columns) || [];
@@ -88,9 +88,22 @@ function fieldsOf(columns) {
 
 const NAME_FOLLOWS = /((^|[^\w$])(FROM|WHERE|AND|OR)|[-+*%&|^=<>,.($])\s*$/i;
 
-// A query for the bare points that the SELECT with $from reads: its fields, its sources and its
-// condition. Of nested ones, the innermost. "" when there is none.
-export function pointsOf(query) {
+// The call of shift() or tz() that applies to the SELECT whose last clauses begin `rest`: its own,
+// or else that of the nearest SELECT around it. "" when there is none.
+function clauseOf(name, rest) {
+    const marks = new RegExp(`\\b${name}\\s*\\([^()]*\\)|[()]`, "gi");
+    let depth = 0; // in calls and in other subqueries
+    for (const m of bare(rest).split(";")[0].matchAll(marks)) {
+        if (m[0] === "(") depth++;
+        else if (m[0] === ")") depth = Math.max(0, depth - 1);
+        else if (!depth) return " " + rest.slice(m.index, m.index + m[0].length);
+    }
+    return "";
+}
+
+// A query for the bare points that the SELECT with $from reads: its fields, sources, condition,
+// shift and zone. Of nested ones, the innermost. "" when there is none. order: ORDER BY and LIMIT.
+export function pointsOf(query, order = "") {
     const text = bare(query);
     const select = [...text.slice(0, text.search(/\$from\b/)).matchAll(/\bSELECT\b/gi)].at(-1);
     const begin = select ? select.index + select[0].length : text.length,
@@ -98,7 +111,7 @@ export function pointsOf(query) {
     if (from < begin) return "";
     let end = text.length,
         depth = 0;
-    const marks = /[();]|\b(GROUP|HAVING|ORDER|S?LIMIT|S?OFFSET)\b|\b(fill|tz)\s*\(/gi;
+    const marks = /[();]|\b(GROUP|HAVING|ORDER|S?LIMIT|S?OFFSET)\b|\b(fill|tz|shift)\s*\(/gi;
     for (const m of text.slice(from).matchAll(marks)) {
         // HAVING is not reserved.
         if (/^having$/i.test(m[0]) && NAME_FOLLOWS.test(text.slice(0, from + m.index))) continue;
@@ -108,7 +121,8 @@ export function pointsOf(query) {
         break;
     }
     const fields = fieldsOf(query.slice(begin, from));
-    return `SELECT ${fields.join(", ") || "*"} ${query.slice(from, end)}\n`;
+    const clauses = ["shift", "tz"].map((name) => clauseOf(name, query.slice(end))).join("");
+    return `SELECT ${fields.join(", ") || "*"} ${query.slice(from, end)}\n${order}${clauses}`;
 }
 
 export const groupsByTime = (query) => /\btime\s*\(/i.test(bare(query));

@@ -190,11 +190,10 @@ async function saveCsv(query) {
 
 // Old data is outside of every range that ends now.
 async function findData(query) {
-    const points = pointsOf(query),
-        always = { ...options(), params: parameters({ from: -9e12, to: 9e12 }) };
+    const always = { ...options(), params: parameters({ from: -9e12, to: 9e12 }) };
     const ends = await Promise.all(
-        (points ? ["ASC", "DESC"] : []).map((order) =>
-            rows(`${points}ORDER BY time ${order} LIMIT 1`, always),
+        (pointsOf(query) ? ["ASC", "DESC"] : []).map((order) =>
+            rows(pointsOf(query, `ORDER BY time ${order} LIMIT 1`), always),
         ),
     );
     const times = ends.flat().map((row) => Date.parse(row.time));
