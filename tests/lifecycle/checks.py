@@ -5,9 +5,10 @@ import json
 import shutil
 from collections import Counter
 
+from forms import FORMS, SINCE
 from machine import wait_for
 from model import compare, expect, parse, split_series
-from points import LIVE, SECOND, SECONDS, WEEKS
+from points import LIVE
 from sites import dense_files, is_guarded
 
 
@@ -40,6 +41,15 @@ def increases(rows, since):
                 reset = before - value > abs(before) / 10
                 totals[series, "increase", since] += value if reset else value - before
     return totals
+
+
+def check_form(query, db, rp, rows):
+    """One form at a time keeps a step cheap. The rows choose it, so a replay takes the same."""
+    form = FORMS[len(rows) % len(FORMS)]
+    text, due = form(f'"{db}"."{rp}"', rows)
+    found = cells(query(text, db)[0])
+    close = {cell: due[cell] for cell in found.keys() & due if abs(found[cell] - due[cell]) < 1e-9}
+    compare(form.__name__, found | close, due)
 
 
 def check_index(query, model, db, rp, rows):
@@ -96,9 +106,9 @@ def check_queries(query, model, db, rp, extended):
     names = {row[0] for row in databases[0].get("values", ())}
     expect(names == {db for db, _ in model.policies}, "SHOW DATABASES differs", names)
     if extended:
-        since = WEEKS[1] + SECONDS // 2 * SECOND  # inside a shard, and after another
-        text = f'SELECT increase(f::float) FROM "{db}"."{rp}"./.*/ WHERE time >= {since} GROUP BY *'
-        compare("increase()", cells(query(text, db)[0]), increases(rows, since))
+        text = f'SELECT increase(f::float) FROM "{db}"."{rp}"./.*/ WHERE time >= {SINCE} GROUP BY *'
+        compare("increase()", cells(query(text, db)[0]), increases(rows, SINCE))
+        check_form(query, db, rp, rows)
         check_index(query, model, db, rp, rows)
 
 
