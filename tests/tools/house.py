@@ -6,7 +6,7 @@ page, with the true answer. That is summed from the loads, never from the readin
 
 import random
 from collections import Counter, defaultdict
-from datetime import datetime
+from datetime import datetime, timedelta
 from pathlib import Path
 from zoneinfo import ZoneInfo
 
@@ -14,6 +14,9 @@ ZONE = ZoneInfo("Europe/Berlin")
 HOUR = 3600
 SLOT = 1200  # a meter is read in the last second of each
 CONSUMERS = ("car", "heat", "rooms")
+BUILDINGS = ("garage", "main")
+STEP = 300  # of the instruments that run only around March 2024
+answers = defaultdict(dict)  # by heading, and by a row with {} for each sum
 rng = random.Random(1)
 
 
@@ -90,28 +93,125 @@ def simulate():
     assert all(meter.resets > 1 for meter in meters.values())
 
 
-def main():
-    answers = defaultdict(dict)  # by heading, and by a row with {} for each sum
+def add(heading, row, *values):
+    sums = answers[heading].setdefault(row, [0] * len(values))
+    for i, value in enumerate(values):
+        sums[i] += value
 
-    def add(heading, row, *values):
-        sums = answers[heading].setdefault(row, [0] * len(values))
-        for i, value in enumerate(values):
-            sums[i] += value
 
+def days():
+    """Yields the steps of each day around March 2024, and an add() that counts only March."""
+    for n in range(-2, 33):
+        day = datetime(2024, 3, 1, tzinfo=ZONE) + timedelta(n)
+        steps = range(int(day.timestamp()), int((day + timedelta(1)).timestamp()), STEP)
+        yield steps, add if day.month == 3 else lambda *_: None
+
+
+def hour_of(time):
+    return datetime.fromtimestamp(time, ZONE).hour
+
+
+def grid(building):
+    watts = 0
+    for steps, count in days():
+        for time in steps:
+            if rng.random() < 0.2:
+                watts = rng.randrange(100, 900) - rng.randrange(3000) * (10 <= hour_of(time) < 15)
+                print(f"grid,building={building} w={watts} {time}")
+            count("Exported energy", (steps[0], "{}"), max(-watts, 0) * STEP / HOUR)
+
+
+def pump(building):
+    state = "off"
+    for steps, count in days():
+        for time in steps:
+            before = state
+            if rng.random() < 0.1:
+                state = rng.choice(("heat", "water", "off"))
+            if state != before or time % HOUR == 0:
+                print(f'pump,building={building} state="{state}" {time}')
+            percent, starts = 100 * (state == "heat") / len(steps), before == "off" != state
+            count("Share of time, and starts", (building, steps[0], "{},{}"), percent, starts)
+
+
+def battery(building):
+    for steps, count in days():
+        for hour in steps[:: HOUR // STEP]:
+            readings = []
+            for time in range(hour, hour + HOUR, STEP):
+                watts, temp = rng.uniform(-2000, 2000), rng.randrange(15, 36)
+                volts, mode = 50 + watts / 500, "charge" if watts > 0 else "supply"
+                fields = f'volts={volts:.4f},amps={watts / volts:.4f},temp={temp}i,mode="{mode}"'
+                print(f"battery,building={building} {fields} {time}")
+                row = building, steps[0], "{},{}"
+                count("Power from voltage and current", row, watts / len(steps), temp > 30)
+                readings.append((watts / volts, temp, volts))
+            means = (sum(column) / len(column) for column in zip(*readings, strict=True))
+            count("Storing hours", (building, hour, "{},{},{}", mode), *means)
+
+
+def rack():
+    """The computer runs under three names. Its load is steady for each quarter of an hour."""
+    lives = {
+        "attic": range(BEGIN, epoch(2024, 3, 9, 5)),
+        "nas": range(epoch(2024, 3, 9, 5), epoch(2024, 3, 19, 14)),
+        "vault": range(epoch(2024, 3, 22, 9), END),
+    }
+    for steps, count in days():
+        loads = []
+        for n, (host, life) in enumerate(lives.items(), 1):
+            for quarter in (time for time in steps[::3] if time in life):
+                loads.append(rng.randrange(600, 1200) // n)
+                for time in range(quarter, quarter + 3 * STEP, STEP):
+                    if time == quarter or (time + 3 * STEP in life and rng.random() < 0.9):
+                        print(f"rack,host={host} w={loads[-1]} {time}")
+        count("A series that ends", (steps[0], sum(loads) / len(loads) if loads else ""))
+
+
+def billed():
+    reading = 5000
+    for steps, count in days():
+        for time in steps:
+            kwh, tariff = rng.uniform(0.06, 0.1), "day" if 6 <= hour_of(time) < 22 else "night"
+            reading += kwh
+            print(f"billed,tariff={tariff} kwh={reading:.4f} {time + STEP - 1}")
+            count("A counter whose tag alternates", (steps[0], "{}"), kwh)
+
+
+def two_years():
     for local, used, made, price, heated in simulate():
         day, month = epoch(local.year, local.month, local.day), epoch(local.year, local.month, 1)
         total, by_day = sum(used.values()), 6 <= local.hour < 22
         add("Year beside year", (BEGIN, "{}", local.month, local.year), total)
         for name, kwh in used.items():
             add("Storing months", (name, month, "{}"), kwh)
+        change = total if local.year == 2024 else -total
+        add("Change since last year", (epoch(2024, local.month, 1), "{}"), change)
+        if (later := local + timedelta(7)).year == 2024:
+            add("The week before", (epoch(2024, later.month, later.day), "{}"), total)
         if local.year == 2024:
             for name in CONSUMERS:
                 add("Use by day", (name, day, "{}"), used.get(name, 0))
+                add("One price for many meters", (name, month, "{}"), used.get(name, 0) * price)
             add("Use by month", (month, "{}"), total)
             add("Day and night tariff", (month, "{},{}"), total * by_day, total * (not by_day))
             add("Cost at a changing price", (month, "{}"), total * price)
             add("Production minus consumption", (day, "{}"), made - total)
             add("Hours in a state", (day, "{}"), heated)
+    for row, (total,) in answers["Use by month"].items():
+        for name in CONSUMERS:
+            (kwh,) = answers["Storing months"][name, *row]
+            add("Share of the total", (name, *row), 100 * kwh / total)
+
+
+def main():
+    two_years()
+    for building in BUILDINGS:
+        grid(building)
+        pump(building)
+        battery(building)
+    rack()
+    billed()
     for heading, rows in answers.items():
         lines = (",".join(map(str, row)).format(*rows[row]) + "\n" for row in sorted(rows))
         Path(heading).write_text("".join(lines))

@@ -25,18 +25,41 @@ is_true() {
     paste -d '|' answer "$BATS_FILE_TMPDIR/$1" | awk -F '|' -v heading="$1" '{
         n = split($1, got, ","); wrong = n != split($2, truth, ",")
         for (i = 1; i <= n; i++)
-            wrong += (got[i] ~ /^[a-zA-Z]/) ? got[i] != truth[i] : (got[i] - truth[i])^2 > 0.05^2
+            if (got[i] ~ /^[a-zA-Z]/ || truth[i] !~ /^[-0-9]/) wrong += got[i] != truth[i]
+            else wrong += (got[i] - truth[i])^2 > 0.05^2
         if (wrong) { print heading ": " $1 " instead of " $2; exit 1 }
     } END { if (NR < 12) exit 1 }'
 }
 
 answers_are_true() {
     local heading headings
-    mapfile -t headings < <(sed -n '/Storing months/d; s/^## //p' "$root/docs/meters.md")
-    [ ${#headings[@]} -eq 7 ]
+    mapfile -t headings < <(sed -n '/^## Storing/d; s/^## //p' "$root/docs/meters.md")
+    [ ${#headings[@]} -eq 16 ]
     for heading in "${headings[@]}"; do is_true "$heading" "$(recipe "$heading")"; done
     run -1 is_true 'Use by month' "$(recipe 'Use by month' | sed 's/kwh > 0 AND//')"
     [[ $output == *'instead of'* ]]
+    home "$(recipe 'Storing hours')"
+    is_true 'Storing hours' 'SELECT amps, temp, volts, mode FROM hourly GROUP BY building'
+    local share='Share of the total'
+    grep ^car, "$BATS_FILE_TMPDIR/$share" >"$BATS_FILE_TMPDIR/$share, car"
+    is_true "$share, car" "$(recipe "$share" | sed "s/^WHERE/& meter = 'car' AND/")"
+}
+
+# overstates HEADING EDIT LOW HIGH: after the sed command EDIT, the recipe's last column adds up to
+# between LOW and HIGH times the truth.
+overstates() {
+    home "$(recipe "$1" | sed "$2")" >answer
+    awk -F , -v low="$3" -v high="$4" 'NR == FNR { truth += $NF; next } { got += $NF }
+        END { print got / truth; exit got < low * truth || got > high * truth }
+    ' "$BATS_FILE_TMPDIR/$1" answer
+}
+
+warnings_are_true() {
+    overstates 'Exported energy' 's/least(w, 0)/w/; s/FROM grid/& WHERE w < 0/' 3 9
+    overstates 'A counter whose tag alternates' 's/(SELECT.*/billed/' 1.9 2.1
+    overstates 'A counter whose tag alternates' 's/(SELECT.*/billed/; s/(1d)/&, tariff/' 1.9 2.1
+    overstates 'Share of the total' 's/USING (time)//' 2 3.01
+    overstates 'A series that ends' 's/, 15m//' 1.2 2
 }
 
 months_are_true() {
@@ -47,6 +70,7 @@ months_are_true() {
     export TSM_DATA=data
     tsm-ingest -q -b home --precision s "$BATS_FILE_TMPDIR/points"
     answers_are_true
+    warnings_are_true
     need_clock
     at 2024-03-15 home "$(recipe 'Storing months')"
     run ! months_are_true
@@ -59,11 +83,15 @@ months_are_true() {
     export TSM_HOST
     TSM_HOST=$(url 2)
     home 'CREATE DATABASE home WITH SHARD DURATION 10w'
-    tsm-cluster -H "$(url 0)" place home.energy --by meter
+    local split splits=('energy,meter' {grid,pump,battery}',building' 'rack,host' 'billed,tariff')
+    for split in "${splits[@]}"; do
+        tsm-cluster -H "$(url 0)" place "home.${split%,*}" --by "${split#*,}"
+    done
     tsm-cluster -H "$(url 0)" place home.price 2
     curl -fsS "$TSM_HOST/write?db=home&precision=s" --data-binary "@$BATS_FILE_TMPDIR/points"
     for n in 0 1; do
-        curl -fsS "$(url $n)/query?db=home&local=true&q=SHOW+SERIES" | grep -q energy,meter
+        curl -fsS "$(url $n)/query?db=home&local=true&q=SHOW+SERIES" >series
+        for split in "${splits[@]}"; do grep -F "$split" series; done
     done
     home "$(recipe 'Storing months')"
     # The year ends. The running servers must never find the file empty.
@@ -71,4 +99,5 @@ months_are_true() {
     mv later offset
     wait_until months_are_true
     answers_are_true
+    warnings_are_true
 }
