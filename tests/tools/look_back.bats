@@ -82,7 +82,10 @@ check_types() {
 split_cluster() {
     local key fields date
     cluster "$@"
-    ask() { tsm-query -H "$(url 2)" -b x -f csv --no-header --precision rfc3339 "$1"; }
+    ask() {
+        tsm-query -H "$(url 2)" -b x -f csv --no-header --precision rfc3339 "$1" >rows || return
+        sed 's/T00:00:00Z//' rows | paste -sd ' '
+    }
     ask 'CREATE DATABASE x'
     tsm-cluster -H "$(url 0)" place x.m --by h
     tsm-cluster -H "$(url 0)" place x.d --by h
