@@ -10,7 +10,8 @@ RANGE="time >= '2024-02-05' AND time < '2024-02-08'" # a shard begins with it
 DAILY="$RANGE GROUP BY time(1d)"
 HELD='time_weighted_mean(w, 12h)'
 
-# On the 5th, a holds 10 for 6 hours, and b holds 40 for 12. On the 7th, b holds 8 for 4 and 0 for 12.
+# On the 5th, a holds 10 for 6 hours, and b holds 40 for 12.
+# On the 7th, b holds 8 for 4 and 0 for 12.
 readings() {
     cat <<END
 m,h=c w=1000 2023-01-01
@@ -47,7 +48,7 @@ check_holding() {
     gives "SELECT $HELD FROM m WHERE time >= '2024-02-06' AND time < '2024-02-07'" ''
 }
 
-# Each field but t changes its type after the first line, and room becomes a tag.
+# After the first line, state, n and up change their types, and room becomes a tag.
 changed_types() {
     cat <<END
 d,h=a state=1,room="hall",t=5,n=0.5,up=0.25,gone=7 2024-01-22
@@ -61,12 +62,13 @@ END
 check_types() {
     local from hall="WHERE room = 'hall' AND $DAILY"
     for from in d '(SELECT * FROM d)' '(SELECT state, t, n, gone FROM d)'; do
-        days "SELECT last(state), last(gone) FROM $from WHERE $DAILY fill(carry)" ajar,7 open,7 shut,7
+        days "SELECT last(state), last(gone) FROM $from WHERE $DAILY fill(carry)" \
+            ajar,7 open,7 shut,7
         days "SELECT last(/state/) FROM $from WHERE $DAILY fill(carry)" ajar open shut
         days "SELECT last(t) FROM $from WHERE state = 'open' AND $DAILY fill(carry)" '' 20 20
         days "SELECT last(t) FROM $from $hall fill(carry)" 18 20 23
         days "SELECT increase(t), time_weighted_mean(t) FROM $from $hall" ,18 2,20 3,23
-        gives "SELECT difference(last(t)) FROM $from $hall" '2024-02-06,2 2024-02-07,3'
+        days "SELECT difference(last(t)), increase(t) FROM $from $hall" , 2,2 3,3
         days "SELECT time_weighted_mean(state = 'ajar') FROM $from WHERE $DAILY" 1 0 0
         days "SELECT last(n) & 1 FROM $from WHERE $DAILY fill(carry)" 0 1 1
         days "SELECT mean(n), increase(/^n/) FROM $from WHERE $DAILY fill(carry)" 0.5,0 3,2.5 3,0
@@ -74,6 +76,10 @@ check_types() {
             GROUP BY time(1d) fill(carry)" 2024-03-01,shut
     done
     days "SELECT time_weighted_mean(up), last(up) FROM d WHERE $DAILY" 0.25, 1,true 1,
+    days "SELECT mean(/^n|state/) AS * FROM d WHERE $DAILY fill(carry)" 0.5,ajar 3,open 3,shut
+    days "SELECT last(n), mean(n) FROM d WHERE $DAILY fill(carry)" 0,0.5 3,3 3,3
+    days "SELECT last(n), mean(n), increase(n) FROM d WHERE $DAILY fill(carry)" \
+        0,0.5,0 3,3,2.5 3,3,0
     days "SELECT last(state::float) FROM d WHERE $DAILY fill(carry)" 1 1 1
     days "SELECT last(state) FROM d WHERE $DAILY fill(carry) shift(2w)" 1 1 1
 }
