@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "influxql/extension.h"
 #include "query/exec/aggregate/state.h"
 #include "query/context/rows_stream.h"
 
@@ -228,10 +229,24 @@ static void test_other(void **state)
     tsm_arena_release(&text);
 }
 
+/* The parser lies below the table of functions, so it has its own list of the aggregates. */
+static void test_parser_knows_aggregates(void **state)
+{
+    (void)state;
+    for (enum tsm_function fn = 0; fn < TSM_FUNCTIONS; fn++) {
+        const struct tsm_function_row *row = tsm_function_row(fn);
+        struct tsm_expr call = {.kind = TSM_EXPR_CALL, .u.call.name = tsm_str_of(row->name)};
+        bool reduces = row->kind == TSM_KIND_AGGREGATE || tsm_function_selects(fn) ||
+                       fn == TSM_FN_INTEGRAL;
+        if (fn != TSM_FN_RAW && tsm_expr_is_aggregate(&call) != reduces)
+            fail_msg("tsm_expr_is_aggregate() is wrong for %s()", row->name);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cut),
-                                       cmocka_unit_test(test_carry_column),
-                                       cmocka_unit_test(test_other)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_cut), cmocka_unit_test(test_carry_column),
+        cmocka_unit_test(test_other), cmocka_unit_test(test_parser_knows_aggregates)};
     return cmocka_run_group_tests(tests, make_values, NULL);
 }

@@ -3,6 +3,7 @@
 
 #include "base/account.h"
 #include "base/local_time.h"
+#include "influxql/extension.h"
 #include "query/exec/window.h"
 #include "base/banned.h"
 
@@ -98,11 +99,7 @@ bool tsm_shift_row(const struct tsm_shift *s, int64_t *t)
 
 static bool find_reduction(void *found, const struct tsm_expr *e)
 {
-    enum tsm_function fn = e->kind == TSM_EXPR_CALL ? tsm_function_find(e->u.call.name)
-                                                    : TSM_FUNCTIONS;
-    *(bool *)found |= fn == TSM_FN_INTEGRAL || fn == TSM_FN_SAMPLE ||
-                      (fn != TSM_FUNCTIONS && (tsm_function_row(fn)->kind == TSM_KIND_AGGREGATE ||
-                                               tsm_function_row(fn)->kind == TSM_KIND_SELECTOR));
+    *(bool *)found |= tsm_expr_is_aggregate(e);
     return true;
 }
 
