@@ -71,7 +71,7 @@ check_types() {
         days "SELECT difference(last(t)), increase(t) FROM $from $hall" , 2,2 3,3
         days "SELECT time_weighted_mean(state = 'ajar') FROM $from WHERE $DAILY" 1 0 0
         days "SELECT last(n) & 1 FROM $from WHERE $DAILY fill(carry)" 0 1 1
-        days "SELECT mean(n), increase(/^n/) FROM $from WHERE $DAILY fill(carry)" 0.5,0 3,2.5 3,0
+        days "SELECT mean(/^n/) FROM $from WHERE $DAILY fill(carry)" 0.5 3 3
         gives "SELECT last(state) FROM $from WHERE time >= '2024-03-01' AND time < '2024-03-02'
             GROUP BY time(1d) fill(carry)" 2024-03-01,shut
     done
@@ -79,7 +79,8 @@ check_types() {
     days "SELECT mean(/^n|state/) AS * FROM d WHERE $DAILY fill(carry)" 0.5,ajar 3,open 3,shut
     days "SELECT last(n), mean(n) FROM d WHERE $DAILY fill(carry)" 0,0.5 3,3 3,3
     days "SELECT last(n), mean(n), increase(n) FROM d WHERE $DAILY fill(carry)" \
-        0,0.5,0 3,3,2.5 3,3,0
+        0,0.5,0 3,3,3 3,3,0
+    days "SELECT increase(n::float) FROM d WHERE $DAILY" '' 2.5 ''
     days "SELECT last(state::float) FROM d WHERE $DAILY fill(carry)" 1 1 1
     days "SELECT last(state) FROM d WHERE $DAILY fill(carry) shift(2w)" 1 1 1
 }

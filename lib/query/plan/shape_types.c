@@ -9,15 +9,14 @@
 #include "query/plan/keep_names.h"
 #include "base/banned.h"
 
-/* A call whose result is always a float need not cut earlier floats to the integers that the range
+/* An average is a float anyway, so it need not cut earlier floats to the integers that the range
  * has. time_weighted_mean() also reads booleans beside numbers. */
 static void widen_argument(const struct tsm_shaper *k, struct tsm_expr *e)
 {
     enum tsm_function fn = tsm_function_find(e->u.call.name);
-    if (fn == TSM_FUNCTIONS || tsm_function_row(fn)->result != TSM_RESULT_FLOAT)
+    if (!tsm_function_averages(fn) || !e->u.call.nargs)
         return;
-    while (e->kind == TSM_EXPR_CALL && e->u.call.nargs)
-        e = e->u.call.args[0];
+    e = e->u.call.args[0];
     if (e->kind != TSM_EXPR_VAR ||
         (e->u.var.type != TSM_DATA_UNKNOWN && e->u.var.type != TSM_DATA_ANY_FIELD))
         return;
@@ -39,7 +38,7 @@ void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
         tsm_shape_set_types(k, e->u.paren);
         break;
     case TSM_EXPR_CALL:
-        if (k->p->nrange_types && !tsm_expr_is_math(e))
+        if (k->p->nrange_types)
             widen_argument(k, e);
         for (size_t i = 0; i < e->u.call.nargs; i++)
             tsm_shape_set_types(k, e->u.call.args[i]);

@@ -73,22 +73,24 @@ static enum tsm_data_type newest_type(const struct tsm_plan *p, struct tsm_str n
 }
 
 struct uses {
-    bool floats, bits;
+    bool floats, integers;
 };
 
 static bool note_use(void *uses, const struct tsm_expr *e)
 {
     struct uses *u = uses;
     if (e->kind == TSM_EXPR_BINARY)
-        u->bits |= e->u.binary.op >= TSM_TOK_BITWISE_AND && e->u.binary.op <= TSM_TOK_BITWISE_XOR;
-    if (e->kind == TSM_EXPR_CALL && !tsm_expr_is_math(e)) {
+        u->integers |= e->u.binary.op >= TSM_TOK_BITWISE_AND &&
+                       e->u.binary.op <= TSM_TOK_BITWISE_XOR;
+    if (e->kind == TSM_EXPR_CALL) {
         enum tsm_function fn = tsm_function_find(e->u.call.name);
-        u->floats |= fn != TSM_FUNCTIONS && tsm_function_row(fn)->result == TSM_RESULT_FLOAT;
+        u->floats |= tsm_function_averages(fn);
+        u->integers |= fn == TSM_FN_INCREASE; /* floats lose the steps of a large counter */
     }
     return true;
 }
 
-/* Whether an outer SELECT makes floats of r's rows anyway, and no operator needs integers. */
+/* Whether an outer SELECT averages r's rows, and nothing needs integers. */
 static bool feeds_floats(const struct tsm_run *r)
 {
     struct uses u = {0};
@@ -98,7 +100,7 @@ static bool feeds_floats(const struct tsm_run *r)
         tsm_expr_walk(at->c->condition, note_use, &u);
         u.floats = u.floats && at != r;
     }
-    return u.floats && !u.bits;
+    return u.floats && !u.integers;
 }
 
 /* in_range: a plan with only the shards of the range. */
