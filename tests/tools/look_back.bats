@@ -77,10 +77,11 @@ check_types() {
     done
     days "SELECT time_weighted_mean(up), last(up) FROM d WHERE $DAILY" 0.25, 1,true 1,
     days "SELECT mean(/^n|state/) AS * FROM d WHERE $DAILY fill(carry)" 0.5,ajar 3,open 3,shut
-    days "SELECT last(n), mean(n) FROM d WHERE $DAILY fill(carry)" 0,0.5 3,3 3,3
+    days "SELECT last(n), mean(n) FROM d WHERE $DAILY fill(carry)" 0.5,0.5 3,3 3,3
     days "SELECT last(n), mean(n), increase(n) FROM d WHERE $DAILY fill(carry)" \
-        0,0.5,0 3,3,3 3,3,0
-    days "SELECT increase(n::float) FROM d WHERE $DAILY" '' 2.5 ''
+        0.5,0.5,0 3,3,2.5 3,3,0
+    days "SELECT increase(n) FROM d WHERE $DAILY" '' 2.5 ''
+    days "SELECT increase(n::integer) FROM d WHERE $DAILY" '' 3 ''
     days "SELECT last(state::float) FROM d WHERE $DAILY fill(carry)" 1 1 1
     days "SELECT last(state) FROM d WHERE $DAILY fill(carry) shift(2w)" 1 1 1
 }

@@ -150,11 +150,6 @@ static bool splits_seconds(const struct tsm_meter *m)
            (1U << TSM_PART_MILLISECOND | 1U << TSM_PART_MICROSECOND | 1U << TSM_PART_NANOSECOND);
 }
 
-bool tsm_function_averages(enum tsm_function fn)
-{
-    return fn == TSM_FN_MEAN || fn == TSM_FN_MEDIAN || fn == TSM_FN_TIME_WEIGHTED_MEAN;
-}
-
 int64_t tsm_hold_start(int64_t t, int64_t hold)
 {
     return hold && t > TSM_TIME_MIN + hold ? t - hold : TSM_TIME_MIN;

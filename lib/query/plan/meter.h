@@ -28,9 +28,6 @@ struct tsm_meter {
     bool carry;            /* fill(carry): increase() includes series that end before the range */
 };
 
-/* Whether the function can show a value from before the range as a float, as mean() does. */
-bool tsm_function_averages(enum tsm_function fn);
-
 /* Returns the earliest time whose value can still hold at t. A `hold` of 0 is no limit. */
 int64_t tsm_hold_start(int64_t t, int64_t hold);
 

@@ -9,21 +9,18 @@
 #include "query/plan/keep_names.h"
 #include "base/banned.h"
 
-/* An average is a float anyway, so it need not cut earlier floats to the integers that the range
- * has. time_weighted_mean() also reads booleans beside numbers. */
+/* time_weighted_mean() reads booleans beside numbers, so a field that has become a boolean keeps
+ * its earlier numbers. */
 static void widen_argument(const struct tsm_shaper *k, struct tsm_expr *e)
 {
-    enum tsm_function fn = tsm_function_find(e->u.call.name);
-    if (!tsm_function_averages(fn) || !e->u.call.nargs)
+    if (tsm_function_find(e->u.call.name) != TSM_FN_TIME_WEIGHTED_MEAN || !e->u.call.nargs)
         return;
     e = e->u.call.args[0];
     if (e->kind != TSM_EXPR_VAR ||
         (e->u.var.type != TSM_DATA_UNKNOWN && e->u.var.type != TSM_DATA_ANY_FIELD))
         return;
     const struct tsm_range_type *t = tsm_plan_range_type(k->p, e->u.var.name);
-    if (t && tsm_data_type_is_number(t->widest) &&
-        (tsm_data_type_is_number(t->type) ||
-         (t->type == TSM_DATA_BOOLEAN && fn == TSM_FN_TIME_WEIGHTED_MEAN)))
+    if (t && t->type == TSM_DATA_BOOLEAN && tsm_data_type_is_number(t->widest))
         e->u.var.type = t->widest;
 }
 

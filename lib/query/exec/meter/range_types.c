@@ -72,51 +72,52 @@ static enum tsm_data_type newest_type(const struct tsm_plan *p, struct tsm_str n
     return newest ? winner(type, tsm_unit_type(newest, name)) : type;
 }
 
-struct uses {
-    bool floats, integers;
+struct use {
+    struct tsm_str name;
+    bool found;
 };
 
-static bool note_use(void *uses, const struct tsm_expr *e)
+static bool find_name(void *use, const struct tsm_expr *e)
 {
-    struct uses *u = uses;
-    if (e->kind == TSM_EXPR_BINARY)
-        u->integers |= e->u.binary.op >= TSM_TOK_BITWISE_AND &&
-                       e->u.binary.op <= TSM_TOK_BITWISE_XOR;
-    if (e->kind == TSM_EXPR_CALL) {
-        enum tsm_function fn = tsm_function_find(e->u.call.name);
-        u->floats |= tsm_function_averages(fn);
-        u->integers |= fn == TSM_FN_INCREASE; /* floats lose the steps of a large counter */
-    }
+    struct use *u = use;
+    u->found |= e->kind == TSM_EXPR_VAR && tsm_str_eq(e->u.var.name, u->name);
     return true;
 }
 
-/* Whether an outer SELECT averages r's rows, and nothing needs integers. */
-static bool feeds_floats(const struct tsm_run *r)
+static bool find_bitwise(void *use, const struct tsm_expr *e)
 {
-    struct uses u = {0};
-    for (const struct tsm_run *at = r; at; at = at->outer) {
-        for (size_t i = 0; i < at->c->nfields; i++)
-            tsm_expr_walk(at->c->fields[i].expr, note_use, &u);
-        tsm_expr_walk(at->c->condition, note_use, &u);
-        u.floats = u.floats && at != r;
+    if (e->kind != TSM_EXPR_BINARY || e->u.binary.op < TSM_TOK_BITWISE_AND ||
+        e->u.binary.op > TSM_TOK_BITWISE_XOR)
+        return true;
+    tsm_expr_walk(e, find_name, use);
+    return false;
+}
+
+/* Whether r or an outer SELECT applies a bitwise operator to the name. Floats have no bits. */
+static bool needs_bits(const struct tsm_run *r, struct tsm_str name)
+{
+    struct use u = {.name = name};
+    for (; r; r = r->outer) {
+        for (size_t i = 0; i < r->c->nfields; i++)
+            tsm_expr_walk(r->c->fields[i].expr, find_bitwise, &u);
+        tsm_expr_walk(r->c->condition, find_bitwise, &u);
     }
-    return u.floats && !u.integers;
+    return u.found;
 }
 
 /* in_range: a plan with only the shards of the range. */
 static struct tsm_range_type choose(const struct tsm_run *r, struct tsm_plan *in_range,
-                                    struct tsm_str name, bool widen)
+                                    struct tsm_str name)
 {
     struct tsm_plan *p = r->plan;
     struct tsm_range_type t = {name, tsm_plan_type(in_range, name), tsm_plan_type(p, name)};
     for (size_t i = 0; i < p->nunits; i++)
         if (r->inner[p->units[i].source]) /* a subquery has chosen its own types */
             t.type = winner(t.type, tsm_unit_type(&p->units[i], name));
-    if (t.type == TSM_DATA_UNKNOWN) {
+    if (t.type == TSM_DATA_UNKNOWN)
         t.type = newest_type(p, name);
-        widen = true;
-    }
-    if (widen && tsm_data_type_is_number(t.type))
+    /* An earlier float keeps its fraction, even if the range has integers. */
+    if (tsm_data_type_is_number(t.type) && !needs_bits(r, name))
         t.type = winner(t.type, t.widest);
     return t;
 }
@@ -149,9 +150,8 @@ int tsm_range_types_choose(struct tsm_run *r, const struct tsm_select_source *so
     c.shard_tmax = range.max;
     int code = range.min <= range.max ? source->open(source, &probe, err) : TSM_OK;
     struct tsm_range_type *types = tsm_arena_alloc(&p->arena, n * sizeof *types);
-    bool widen = feeds_floats(r);
     for (size_t i = 0; i < n; i++)
-        types[i] = choose(r, &in_range, names[i], widen);
+        types[i] = choose(r, &in_range, names[i]);
     p->range_types = types;
     p->nrange_types = n;
     tsm_plan_release(&in_range);
