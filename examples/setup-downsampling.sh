@@ -58,14 +58,16 @@ check_policies() {
             raw=$name shard_s=$(seconds "$shard")
         elif [ "$name" = "$policy" ]; then
             [ "$duration" = 0s ] || refuse "policy '$policy' exists, and keeps only $duration"
-            policy_exists=1
+            target_shard_s=$(seconds "$shard")
         fi
     done <"$tmp/list"
     [ -n "$raw" ] || refuse "'$db' has no default policy"
     [ "$raw" != "$policy" ] || refuse "'$policy' is the default policy, which has the raw points"
-    ((keep_s >= shard_s && shard_s % step == 0)) ||
-        refuse "the shards of '$raw' must hold whole intervals, and be no longer than $keep." \
+    ((keep_s >= shard_s && shard_s % 86400 == 0)) ||
+        refuse "the shards of '$raw' must hold whole days, and be no longer than $keep." \
             "For days: ALTER RETENTION POLICY $(quote "$raw") ON $(quote "$db") SHARD DURATION 1d"
+    ((shard_s % ${target_shard_s:-1} == 0)) ||
+        refuse "'$policy' needs SHARD DURATION ${shard_s}s, so that fields can change their types"
 }
 
 writes_into() { [[ $1 == *" INTO "@("$db"|"$database").@("$2"|"$(quote "$2")").* ]]; }
@@ -213,6 +215,21 @@ compare() {
     compared=$((compared + $(wc -l <"$tmp/stored")))
 }
 
+# Beside AS *, the server ignores a column that suits no measurement, so each is tried alone.
+# A comma ends a column if the text before it is valid.
+try_column() { [ -s "$tmp/tried" ] || fetch tried "$alone $slice"; }
+check_columns() {
+    local part alone column='' end=$((now + step)) recent=0
+    while IFS= read -r -d , -u 5 part; do
+        column+=,$part alone="SELECT count(/^\$/) AS *$column FROM $source./.*/"
+        (list "$alone WHERE time > now() - 1s $group") 2>/dev/null || continue
+        : >"$tmp/tried" && each_slice try_column
+        [ -s "$tmp/tried" ] || refuse "no measurement gives a value for${column#,}"
+        column=
+    done 5< <([[ $columns != *,* ]] || echo "${columns#*,},")
+    [ -z "$column" ] || fail "$(<"$tmp/errors")"
+}
+
 dry='' columns='mean(*) AS *' interval=1h late='' policy=hourly differing='' wait=70s
 while getopts nc:i:l:p:krw: option; do
     case $option in
@@ -228,7 +245,7 @@ while getopts nc:i:l:p:krw: option; do
 done
 shift $((OPTIND - 1))
 [[ $# -eq 2 && -n $1 && -n $policy && ${#differing} -le 1 ]] || usage
-db=$1 keep=$2 raw='' policy_exists='' query_exists='' compared=0
+db=$1 keep=$2 raw='' target_shard_s='' query_exists='' compared=0
 declare -A counts=()
 step=$(seconds "$interval")
 late_s=$(seconds "${late:-$((6 * step))s}")
@@ -250,13 +267,14 @@ shorten="ALTER RETENTION POLICY $source ON $database DURATION $keep"
 check_queries
 check_shards
 server_time
-list "SELECT $columns FROM $source./.*/ WHERE time > now() - 1s $group" # checks the columns
+list "SELECT $columns FROM $source./.*/ WHERE time > now() - 1s $group" # checks the syntax
+check_columns
 [ -n "$dry" ] || check_server
 
 change() { echo "$1" && { [ -n "$dry" ] || ask "$1"; }; }
 # With the same shards, a field can change its type where it does in the raw points.
-shards="SHARD DURATION $((shard_s > 86400 ? shard_s : 86400))s"
-[ -n "$policy_exists" ] ||
+shards="SHARD DURATION ${shard_s}s"
+[ -n "$target_shard_s" ] ||
     change "CREATE RETENTION POLICY $target ON $database DURATION INF REPLICATION 1 $shards"
 change "CREATE CONTINUOUS QUERY $query_name ON $database $query"
 echo "Backfill and comparison; raw shards: $(wc -l <"$tmp/shards")"

@@ -13,6 +13,7 @@
 #include "influxql/parser.h"
 
 #include "query/exec/conflict.h"
+#include "query/plan/keep_names.h"
 #include "query/plan/shift_time.h"
 #include "base/banned.h"
 
@@ -119,16 +120,15 @@ static bool is_final(int rc)
     return rc == TSM_EQUERY || rc == TSM_EACCESS || rc == TSM_EPARSE;
 }
 
-static int run_select(struct running *r, int64_t now, struct tsm_continuous_report *report,
-                      struct tsm_err *err)
+static int run_part(struct running *r, int64_t now, int64_t start, int64_t end, int64_t *written,
+                    struct tsm_err *err)
 {
     const struct tsm_continuous_daemon *daemon = r->opt->daemon;
     const struct tsm_select *s = r->select;
     struct tsm_arena arena = {0};
     struct tsm_query_options query = *r->opt->query;
     struct counter answer = {.sink = {NULL, NULL, take_rows, NULL, NULL, take_message},
-                             .warning = &r->warning,
-                             .written = -1};
+                             .warning = &r->warning};
     struct tsm_buf text = {0};
     struct tsm_select copy = *s;
     struct tsm_source target = *s->target;
@@ -136,7 +136,7 @@ static int run_select(struct running *r, int64_t now, struct tsm_continuous_repo
     if (!target.rp.n)
         target.rp = r->db->default_rp;
     copy.target = &target;
-    int rc = print_run(&text, &arena, &copy, report->start, report->end, err);
+    int rc = print_run(&text, &arena, &copy, start, end, err);
     query.database = r->db->name;
     query.rp = tsm_str("", 0);
     query.now = now;
@@ -144,20 +144,91 @@ static int run_select(struct running *r, int64_t now, struct tsm_continuous_repo
     /* the user may have lost a privilege since, or never had it on a database of that name */
     query.user = r->cq->owner;
     query.authenticate = query.user.n > 0;
-    r->warning.code = TSM_OK;
-    int64_t from = tsm_monotonic();
     if (rc == TSM_OK)
         rc = daemon ? daemon->run(r->opt->ctx, &query, tsm_buf_view(&text), &answer.sink, err)
                     : tsm_query_run(&query, tsm_buf_view(&text), &answer.sink, NULL, err);
-    report->took = tsm_monotonic() - from;
-    report->written = answer.written;
+    *written += answer.written;
+    tsm_buf_release(&text);
+    tsm_arena_release(&arena);
+    return rc;
+}
+
+static const struct tsm_rp *policy_of(const struct running *r, const struct tsm_source *s)
+{
+    const struct tsm_database *db = s->database.n ? tsm_meta_database(r->meta, s->database) : r->db;
+    return db && !s->subquery ? tsm_meta_rp(db, s->rp) : NULL;
+}
+
+/* Points expire with their shard group. */
+static int64_t select_kept_from(const struct running *r, const struct tsm_select *s, int64_t t)
+{
+    int64_t all = INT64_MIN;
+    for (size_t i = 0; i < s->nsources; i++) {
+        const struct tsm_source *from = &s->sources[i];
+        const struct tsm_rp *rp = policy_of(r, from);
+        int64_t kept = INT64_MIN;
+        if (from->subquery)
+            kept = select_kept_from(r, from->subquery, t);
+        else if (rp && rp->duration > 0 && rp->duration < t)
+            kept = tsm_time_truncate(t - rp->duration, rp->shard_group_duration);
+        all = kept > all ? kept : all;
+    }
+    if (s->shift && all > INT64_MIN) {
+        const struct tsm_zone *zone = s->zone.n ? s->location : r->select->location;
+        all = tsm_shift_last(tsm_shift_step_of(s, zone), all - 1) + 1;
+    }
+    return all;
+}
+
+static int64_t kept_from(void *running, int64_t t)
+{
+    const struct running *r = running;
+    return select_kept_from(r, r->select, t);
+}
+
+/* The first end of a source's shard after t, at most `end`. Other groups' shards are not listed. */
+static int64_t shard_end(const struct running *r, const struct tsm_select *s, int64_t t,
+                         int64_t end)
+{
+    for (const struct tsm_source *from = s->sources; from < s->sources + s->nsources; from++) {
+        const struct tsm_rp *rp = policy_of(r, from);
+        if (from->subquery)
+            end = shard_end(r, from->subquery, t, end);
+        if (rp && tsm_time_truncate(end, rp->shard_group_duration) > t)
+            end = tsm_time_truncate(t, rp->shard_group_duration) + rp->shard_group_duration;
+        for (size_t i = 0; rp && i < rp->ngroups; i++)
+            end = rp->groups[i].end > t && rp->groups[i].end < end ? rp->groups[i].end : end;
+    }
+    return end;
+}
+
+/* With AS *, each shard gets its own statement, because a field has one type only within a shard.
+ * So does an interval that spans shards, unless a part of it has expired since it ended. */
+static int run_select(struct running *r, int64_t now, struct tsm_continuous_report *report,
+                      struct tsm_err *err)
+{
+    int64_t began = tsm_monotonic(), written = 0;
+    r->warning.code = TSM_OK;
+    int rc = TSM_OK;
+    for (int64_t from = report->start, to; from < report->end && (!rc || is_final(rc)); from = to) {
+        int64_t border = shard_end(r, r->select, from, report->end);
+        to = tsm_schedule_floor(&r->schedule, border);
+        to = to > from ? to : tsm_schedule_ceiling(&r->schedule, border);
+        if (to <= from || border == report->end || !tsm_select_keeps_names(r->select))
+            to = report->end;
+        else if (to > border && from < kept_from(r, r->now) && from >= kept_from(r, to))
+            continue;
+        struct tsm_err cause = {0};
+        int code = run_part(r, now, from, to, &written, &cause);
+        rc = code ? tsm_err_set(err, code, "%s", cause.msg) : rc;
+    }
+    report->took = tsm_monotonic() - began;
+    report->written = rc == TSM_OK ? written : -1;
     report->warning = rc == TSM_OK && r->warning.code ? r->warning.msg : NULL;
     report->error = rc == TSM_OK ? NULL : err->msg;
     report->event = rc == TSM_OK   ? TSM_CONTINUOUS_DONE
                     : is_final(rc) ? TSM_CONTINUOUS_FAILED
                                    : TSM_CONTINUOUS_POSTPONED;
-    tsm_buf_release(&text);
-    tsm_arena_release(&arena);
     return rc;
 }
 
@@ -180,36 +251,6 @@ static int run_for_cron(struct running *r, struct tsm_err *err)
 }
 
 /* ---- in a daemon ----------------------------------------------------------------------------- */
-
-/* Points expire with their shard group. */
-static int64_t select_kept_from(const struct running *r, const struct tsm_select *s, int64_t t)
-{
-    int64_t all = INT64_MIN;
-    for (size_t i = 0; i < s->nsources; i++) {
-        const struct tsm_source *from = &s->sources[i];
-        const struct tsm_database *db = from->database.n
-                                            ? tsm_meta_database(r->meta, from->database)
-                                            : r->db;
-        const struct tsm_rp *rp = db ? tsm_meta_rp(db, from->rp) : NULL;
-        int64_t kept = INT64_MIN;
-        if (from->subquery)
-            kept = select_kept_from(r, from->subquery, t);
-        else if (rp && rp->duration > 0 && rp->duration < t)
-            kept = tsm_time_truncate(t - rp->duration, rp->shard_group_duration);
-        all = kept > all ? kept : all;
-    }
-    if (s->shift && all > INT64_MIN) {
-        const struct tsm_zone *zone = s->zone.n ? s->location : r->select->location;
-        all = tsm_shift_last(tsm_shift_step_of(s, zone), all - 1) + 1;
-    }
-    return all;
-}
-
-static int64_t kept_from(void *running, int64_t t)
-{
-    const struct running *r = running;
-    return select_kept_from(r, r->select, t);
-}
 
 /* To the nearest number, as a day of local time may have 23 hours. */
 static uint64_t count_intervals(const struct running *r, int64_t from, int64_t to)
@@ -305,8 +346,10 @@ static void follow_clock(struct running *r, const struct tsm_catch_up *c, struct
 static int run_for_daemon(struct running *r, struct tsm_err *err)
 {
     const struct tsm_continuous_daemon *daemon = r->opt->daemon;
-    const struct tsm_catch_up c = {&r->schedule,  r->now,    daemon->slack,
-                                   daemon->limit, kept_from, r};
+    struct tsm_catch_up c = {&r->schedule, r->now, daemon->slack, daemon->limit, kept_from, r};
+    int64_t kept = kept_from(r, r->now);
+    if (c.limit && tsm_select_keeps_names(r->select) && kept > 0 && r->now - kept > c.limit)
+        c.limit = r->now - kept; /* a skipped interval would be lost when its source expires */
     struct tsm_last_run *own = find_own(r);
     int64_t began = tsm_monotonic();
     int rc = TSM_OK;

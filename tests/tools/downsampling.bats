@@ -55,7 +55,8 @@ stops() {
     serve
     sample
     q 'CREATE RETENTION POLICY short ON x DURATION 9d REPLICATION 1;
-        CREATE RETENTION POLICY used ON x DURATION INF REPLICATION 1; SELECT v INTO used.m FROM m'
+        CREATE RETENTION POLICY used ON x DURATION INF REPLICATION 1 SHARD DURATION 1d;
+        SELECT v INTO used.m FROM m'
     cp data/meta/meta.db before
     stops 0 2024-01-02 -n x 30d
     stops 2 'no duration' x 30
@@ -69,6 +70,8 @@ stops() {
     stops 2 'other data' -p used x 30d
     stops 1 'not found' y 30d
     stops 1 'maks' -c 'maks(v)' x 30d
+    stops 2 'value for max(wat)' -c 'percentile(v, 95) AS "a,b", max(wat) AS v, min(v)' x 30d
+    stops 2 'value for last(/_totl' -c 'max(v)' -c 'last(/_totl$/) AS *' x 30d
     cmp data/meta/meta.db before
     q 'CREATE CONTINUOUS QUERY c ON x BEGIN SELECT sum(v) INTO n FROM m GROUP BY time(1w) END'
     stops 2 'would expire' x 30d
@@ -111,6 +114,8 @@ stops() {
     sample
     points "m,h=a v=\"on\" $((T + 86400))"
     q 'CREATE RETENTION POLICY hourly ON x DURATION INF REPLICATION 1 SHARD DURATION 1w'
+    stops 2 'needs SHARD DURATION' x 30d
+    q 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 1w'
     stops 1 conflict x 30d
     stops 1 conflict x 30d
 }
@@ -195,6 +200,33 @@ stops() {
     mv later offset
     wait_until totals 9,12
     wait_until hourly new "new s=\"a\" $((T + 18000))"
+}
+
+@test "no hour is lost when types change, in time or during days of downtime" {
+    need_clock
+    local server=(spawn 0 tsm-raftd -d data --backup-bind none --continuous-interval 100ms)
+    local types=('a=1i,b=1.5,c=2,d="x",e=true' 'a=1.5,b=1i,c="x",d=2,e="x"') lines=() hour
+    at '2024-01-01 22:30' "${server[@]}"
+    ready 0
+    export TSM_DATA=data
+    q 'CREATE DATABASE x WITH SHARD DURATION 1d NAME autogen'
+    for hour in {0..71}; do lines+=("m ${types[hour / 24 % 2]} $((T + hour * 3600))"); done
+    points "${lines[@]}"
+    downsample -c 'last(/[ab]/) AS *' x 30d
+    has() { # FIRST COUNT: these hours
+        hourly "m WHERE time >= ${T}s + $1h AND time < ${T}s + $1h + $2h" \
+            "$(IFS='|' && echo "${lines[*]:$1:$2}")"
+    }
+    echo $(($(<offset) + 9000)) >later
+    mv later offset
+    wait_until has 24 1
+    stop 0
+    at '2024-01-07 00:30' "${server[@]}"
+    ready 0
+    wait_until has 48 24
+    has 0 24
+    has 24 24
+    curl -s "$(url 0)/metrics" | grep -x 'tsmkit_continuous_failures_total 0'
 }
 
 @test "with authentication and TLS, and no password in arguments or output" {

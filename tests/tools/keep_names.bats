@@ -117,18 +117,52 @@ END
         'f,h=b value=8,d=16 3600' 'i,value=t value=3.5,d=14i 0' "${MEANS[4]}"
 }
 
-@test "INTO converts numbers whose type changes between shards, and warns of other changes" {
-    ingest <<<$'n v=1i 0\nn v=2 864000\nt v=1 0\nt v="x" 864000'
+@test "INTO converts numbers whose type changes between shards, and fails for other changes" {
+    ingest <<<$'n v=1i 0\nn v=2 864000\nt v=1 0\nt v="x" 864000\nu v=3 0'
     ask "$HOURLY"
-    run -0 ask "$COPY"
-    [[ $output == *'left out: field "v" is read as float, but has type string in t'* ]]
-    shows 'SELECT * FROM hourly.n' 'n v=1.5 0'
+    refuses <<END
+$COPY # field "v" is read as float, but has type string in t
+SELECT mean(*) AS *, max(v::float) INTO y FROM t # has type string
+SELECT time_weighted_mean(*) AS * INTO y FROM t WHERE time >= 0 AND time < 11d # has type string
+END
+    shows 'SELECT * FROM hourly./[nu]/' 'n v=1.5 0' 'u v=3 0'
 }
 
 @test "the types in the range count, not those that a function finds before it" {
     ingest <<<$'a v=1 0\na v="x" 864000\nb v="x" 0\nb v=2 864000'
     shows 'SELECT time_weighted_mean(*) AS * FROM a, b WHERE time >= 10d AND time < 11d' \
         'a v="x" 864000' 'b v=2 864000'
+    shows 'SELECT time_weighted_mean(*) AS * INTO x..:MEASUREMENT FROM a, b
+        WHERE time >= 10d AND time < 11d' 'result written=2i 0'
+}
+
+@test "privileges and limits hold, and INTO stores the measurements within the limits" {
+    ingest <<<"$POINTS"
+    ask "$HOURLY; CREATE DATABASE y; CREATE USER boss WITH PASSWORD 'p' WITH ALL PRIVILEGES;
+        CREATE USER u WITH PASSWORD 'p'; GRANT ALL ON x TO u"
+    daemon --auth --max-select-series 1
+    FROM=(--host "$(url 0)")
+    export TSM_USER=boss TSM_PASSWORD=p
+    ready 0
+    TSM_USER=u
+    for rest in 'FROM s, y../.*/' 'FROM s, (SELECT * FROM y..m)' 'INTO y..:MEASUREMENT FROM /s/'; do
+        run ! tsm-query "${FROM[@]}" -b x "SELECT mean(*) AS * $rest"
+        [[ $output == *'not authorized'* ]]
+    done
+    run ! tsm-query "${FROM[@]}" -b x "$COPY $HOURS"
+    [[ $output == *max-select-series* ]]
+    shows "SELECT last(*) AS * FROM hourly./.*/ $HOURS" "${MEANS[0]}" "${MEANS[@]:3}"
+}
+
+@test "a late run keeps the value of an hour that has partly expired" {
+    need_clock
+    ask "CREATE DATABASE x WITH SHARD DURATION 90m NAME autogen; $HOURLY;
+        CREATE CONTINUOUS QUERY c ON x RESAMPLE FOR 6h BEGIN $COPY GROUP BY time(1h) END"
+    ingest <<<$'m v=1 3600\nm v=3 5400\nm v=7 7200'
+    cron '1970-01-01 02:10'
+    ask 'DELETE FROM autogen.m WHERE time < 90m; ALTER RETENTION POLICY autogen ON x DURATION 1d'
+    cron '1970-01-02 01:40'
+    shows 'SELECT v FROM hourly.m' 'm v=2 3600' 'm v=7 7200'
 }
 
 @test "a type conflict in the target fails the statement after all other points are written" {

@@ -14,8 +14,8 @@ struct tsm_query_ctx {
     const struct tsm_backend *backend; /* NULL over loose files */
     const struct tsm_meta *meta;       /* empty before it has been read, and over loose files */
     bool meta_loaded;
-    size_t write_memory; /* the part of opt->memory that the backend may hold for SELECT INTO */
-    bool into;           /* the running statement is a SELECT INTO */
+    size_t write_memory;  /* the part of opt->memory that the backend may hold for SELECT INTO */
+    struct tsm_err *into; /* in SELECT INTO: an error to return after the last write; else NULL */
     /* the data are opt->files: there is one database, "", with one policy, "" */
     bool loose;
     struct tsm_shard **open; /* all shards that have been opened */

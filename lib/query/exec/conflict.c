@@ -2,6 +2,7 @@
 #include "query/exec/conflict.h"
 
 #include "base/bytes.h"
+#include "query/plan/keep_names.h"
 #include "base/banned.h"
 
 enum { RANGE = 16 }; /* bytes: start and end */
@@ -109,11 +110,12 @@ static bool leaves_out(const struct tsm_run *r, struct tsm_err *first)
         for (size_t k = 0; k < p->nfields; k++) {
             const struct tsm_plan_field *want = &p->fields[k];
             const struct tsm_unit_field *f = tsm_unit_field_find(&p->units[i], want->name);
-            if (!f || f->type == TSM_DATA_UNKNOWN || f->type == TSM_DATA_TAG ||
-                (is_number(f->type) && is_number(want->type)) ||
+            const struct tsm_range_type *range = tsm_plan_range_type(p, want->name);
+            if (!f || (range && !range->mixed) || f->type == TSM_DATA_UNKNOWN ||
+                f->type == TSM_DATA_TAG || (is_number(f->type) && is_number(want->type)) ||
                 (r->c->meter && is_number(f->type)) ||
                 tsm_plan_find_field(p, f->name, f->type) != SIZE_MAX ||
-                is_cast(r->c->stmt, f->name))
+                (!r->c->keeps_names && is_cast(r->c->stmt, f->name)))
                 continue;
             struct tsm_str source = p->units[i].name.n ? p->units[i].name : TSM_STR("a subquery");
             tsm_err_set(first, TSM_EQUERY, "field \"%.*s\" is read as %s, but has type %s in %.*s",
@@ -130,6 +132,10 @@ void tsm_conflict_warn_into(const struct tsm_run *r)
     struct tsm_buf *warnings = &r->q->incomplete;
     if (!r->q->into || !leaves_out(r, &field))
         return;
+    if (tsm_select_keeps_names(r->c->stmt)) {
+        tsm_err_set(r->q->into, TSM_EQUERY, "%s: copy each shard's time separately", field.msg);
+        return;
+    }
     if (warnings->len && memmem(warnings->data, warnings->len, field.msg, strlen(field.msg)))
         return;
     tsm_buf_printf(warnings, TSM_INTO_LEFT_OUT "%s", field.msg);

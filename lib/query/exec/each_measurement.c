@@ -158,8 +158,13 @@ int tsm_each_measurement(struct tsm_query_ctx *q, const struct tsm_select *s,
     int code = list_measurements(&m, c, NULL, err);
     size_t n;
     const struct tsm_str *names = tsm_name_set_list(&m.names, &m.arena, &n);
-    for (size_t i = 0; i < n && w.number < w.limit && !code; i++)
+    for (size_t i = 0; i < n && w.number < w.limit && !code; i++) {
         code = run_measurement(q, s, names[c->descending ? n - 1 - i : i], select, &w.sink, err);
+        if (code == TSM_EQUERY && q->into) { /* the other measurements are still stored */
+            *q->into = *err;
+            code = tsm_control_check(q->opt->control, 0, err);
+        }
+    }
     tsm_name_set_release(&m.names);
     tsm_arena_release(&m.arena);
     return code;

@@ -370,15 +370,17 @@ int tsm_into_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm
         return tsm_err_set(err, TSM_EQUERY, "SELECT INTO needs a data directory");
     struct tsm_select copy;
     int rc = find_target(&w, s->target, err);
-    q->into = true;
+    struct tsm_err deferred = {0};
+    q->into = &deferred;
     if (rc == TSM_OK)
         rc = tsm_select_run(q, with_tag_columns(&w, s, &copy), &w.sink, err);
-    q->into = false;
+    q->into = NULL;
     w.defers_refusals = false;
     if (rc == TSM_OK)
         rc = flush(&w, err);
     if (rc == TSM_OK)
-        rc = tell(w.written, sink, err);
+        rc = deferred.code ? tsm_err_set(err, TSM_EQUERY, "partial write: %s", deferred.msg)
+                           : tell(w.written, sink, err);
     tsm_points_release(&w.points);
     tsm_buf_release(&w.key);
     tsm_free(w.names);

@@ -51,6 +51,7 @@ struct tsm_range_type {
     struct tsm_str name;       /* first */
     enum tsm_data_type type;   /* chosen by exec/meter/range_types.h */
     enum tsm_data_type widest; /* over all shards, by influxd's rules */
+    bool mixed;                /* the range itself may have several types */
 };
 
 struct tsm_plan_series {

@@ -110,7 +110,11 @@ static struct tsm_range_type choose(const struct tsm_run *r, struct tsm_plan *in
                                     struct tsm_str name)
 {
     struct tsm_plan *p = r->plan;
-    struct tsm_range_type t = {name, tsm_plan_type(in_range, name), tsm_plan_type(p, name)};
+    struct tsm_range_type t = {name, tsm_plan_type(in_range, name), tsm_plan_type(p, name),
+                               r->subqueries};
+    for (size_t i = 0; i < in_range->nunits; i++)
+        t.mixed |= tsm_unit_field_find(&in_range->units[i], name) &&
+                   tsm_unit_type(&in_range->units[i], name) != t.type;
     for (size_t i = 0; i < p->nunits; i++)
         if (r->inner[p->units[i].source]) /* a subquery has chosen its own types */
             t.type = winner(t.type, tsm_unit_type(&p->units[i], name));
