@@ -213,6 +213,10 @@ static int parse_shift(struct tsm_parser *p, struct tsm_select *s)
     if (!e || (e->kind != TSM_EXPR_DURATION && e->kind != TSM_EXPR_MONTHS) ||
         e->u.integer == INT64_MIN)
         return tsm_parser_error(p, "shift() takes one duration, as in shift(1w) or shift(1y)");
+    if (tsm_parser_at_word(p, "fill") || tsm_parser_accept(p, TSM_TOK_WHERE) ||
+        tsm_parser_accept(p, TSM_TOK_GROUP) || tsm_parser_accept(p, TSM_TOK_ORDER) ||
+        tsm_parser_accept(p, TSM_TOK_LIMIT))
+        return tsm_parser_error(p, "shift() ends its SELECT: only tz() may follow");
     s->shift = e;
     return TSM_OK;
 }

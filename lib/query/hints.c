@@ -178,6 +178,7 @@ static void check_columns(const struct tsm_name_source *source, const struct tsm
         for (size_t i = 0; i < s->nfields; i++) {
             tsm_expr_walk(s->fields[i].expr, check_variable, &h);
             tsm_expr_walk(s->fields[i].expr, check_selected, &h);
+            tsm_expr_walk(s->fields[i].expr, check_comparison, &h);
         }
         if (h.wants_other && !h.wants_field)
             tsm_buf_puts(out, "SELECT needs a field: only tags are selected here\n");

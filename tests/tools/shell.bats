@@ -163,6 +163,14 @@ END_OF_KEYS
     [[ $output == *"2020-09-01T00:00:00Z  81.5"* ]]
 }
 
+@test "a text in double quotes gets its hint within an aggregate, too" {
+    run -0 shell -b plant <<'END_OF_KEYS'
+SELECT sum(temperature = "heat") FROM machine
+exit
+END_OF_KEYS
+    [[ $output == *"a text has single quotes: 'heat'"* ]]
+}
+
 @test "INSERT writes to a directory" {
     check_inserts shell
     [[ $output == *"INSERT needs a database"*"did you mean 'plant'?"* ]]

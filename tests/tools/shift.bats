@@ -131,6 +131,7 @@ END
 $SUM shift(1) # as in shift(1w)
 $SUM shift(1mo + 1d) # takes one duration
 $SUM shift(1d) shift(1d) # found shift
+$SUM shift(1d) LIMIT 1 # only tz() may follow
 $SUM GROUP BY time(1w) shift(1y) # shift(52w)
 $SUM GROUP BY time(7m) shift(1d) $BERLIN # as in time(5m)
 $SUM $(within 2024-04-01 2024-05-01) GROUP BY time(1h) shift(90m) tz('Australia/Lord_Howe') # 30m
