@@ -1,103 +1,35 @@
 #!/usr/bin/python3
 """tests/interop/laws.py: the rules of strict statements (docs/extensions.md), as properties of
-random statements up to three deep. Most laws compare two answers that must agree. The meter
-functions and fill(carry) are compared with laws_model.py.
+random statements up to three deep. Most laws compare two answers that must agree. Those of
+laws_values.py compare one answer with a model.
 
-    laws.py [--only LAW]... [--without REGEX] [--points FILE] [CASES [SEED]]
+    laws.py [--only LAW]... [--form FORM]... [--without REGEX] [--points FILE] [CASES [SEED]]
 
 Prints TAP, one result for each law. A law also fails if too few of its cases compare any values.
 --without skips statements, such as those that an older release lacks. --points saves the data.
+The laws of LAWS run CASES times without laws_generator.FORMS, and half as often with them. Those
+of OF_FORMS run only with them. --form runs only cases with forms, and mixes in only those named.
 """
 
 import argparse
-import collections
 import contextlib
 import itertools
-import json
-import math
 import os
-import re
 import sys
 import tempfile
-from fractions import Fraction
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 
 import cluster  # noqa: E402
 import laws_generator as g  # noqa: E402
-import laws_model as model  # noqa: E402
+import laws_values  # noqa: E402
 from harness import Failure, must, report  # noqa: E402
+from laws_case import Case, Row, Skipped, by_series, column, valued  # noqa: E402
 from raftd import Raftd  # noqa: E402
 
 CREATE = "CREATE DATABASE d WITH SHARD DURATION %dd"
-# The documented limits that a random statement can meet.
-REFUSALS = re.compile(b"needs one row after the other|needs one condition on date_part|"
-                      b"each side of a join reads one measurement")
 SHOWN = 3  # failures of a law
-Row = collections.namedtuple("Row", "tags t part values")
-
-
-class Skipped(Exception):
-    pass
-
-
-def close(a, b):
-    return a == b or (None not in (a, b) and not isinstance(a, str)
-                      and math.isclose(a, b, rel_tol=1e-11, abs_tol=1e-7))
-
-
-def ordered(rows):
-    return sorted(rows, key=lambda r: (r[:3], [(v is None, v or 0) for v in r.values]))
-
-
-def valued(rows):
-    return [r for r in rows if r.values.count(None) < len(r.values)]
-
-
-def by_series(rows):
-    return [list(same) for _, same in itertools.groupby(rows, lambda r: r.tags)]
-
-
-class Case(g.Draw):
-    def __init__(self, seed, world):
-        super().__init__(seed)
-        self.world, self.asked, self.compared = world, [], 0
-
-    def rows(self, text, store="files"):
-        if self.world.without and re.search(self.world.without, text):
-            raise Skipped
-        self.asked.append(text if store == "files" else f"{store}: {text}")
-        status, body = self.world.stores[store].query(text, "d", epoch="s", method="POST")
-        if status == 200 and REFUSALS.search(body[:200]):
-            raise Skipped
-        if status != 200 or b'"error"' in body:
-            raise Failure(body.decode(errors="replace").strip())
-        rows = []
-        for s in json.loads(body)["results"][0].get("series", []):
-            self.columns, tags = s["columns"][1:], tuple(sorted(s.get("tags", {}).items()))
-            rows += [Row(tags, t, values.pop() if self.columns[-1] in g.PARTS else None, values)
-                     for t, *values in s["values"]]
-        return rows
-
-    def ask(self, s, times, store="files"):
-        return self.rows(s.between(*times), store)
-
-    def equal(self, wanted, got):
-        for a, b in itertools.zip_longest(wanted, got):
-            if a != b and not (a and b and a[:3] == b[:3] and len(a.values) == len(b.values)
-                               and all(map(close, a.values, b.values))):
-                raise Failure("wanted %s of %d rows, got %s of %d" % (
-                    a and (a.tags, g.stamp(a.t), *a[2:]), len(wanted),
-                    b and (b.tags, g.stamp(b.t), *b[2:]), len(got)))
-        self.compared += len(valued(wanted))
-
-    def shuffled(self, wanted, got):
-        self.equal(*((wanted, got) if wanted == got else (ordered(wanted), ordered(got))))
-
-    def alike(self, wanted, got):
-        """Apart from the order, and from rows without values."""
-        self.shuffled(valued(wanted), valued(got))
 
 
 def zone(k):
@@ -171,10 +103,6 @@ def storage(k):
         k.asked.pop()
 
 
-def column(rows, i):
-    return valued(r._replace(values=[r.values[i]]) for r in rows)
-
-
 def fills(k):
     """a fill changes no interval that has points"""
     s = k.statement("intervals")
@@ -217,8 +145,7 @@ def conditions(k):
     """a condition behind a join takes effect, or is refused"""
     k.steady = True
     s, on_tags, on_clock = joined(k, ["intervals"] * 2), k.choice(g.ON_TAGS), k.choice(g.ON_CLOCKS)
-    inside = s.everywhere(lambda x: x if x.subqueries() else x.but(where=(*x.where, on_tags.text)))
-    rows = k.ask(inside, times := k.range(s))
+    rows = k.ask(s.narrowed(on_tags), times := k.range(s))
     k.equal(rows, k.ask(s.but(where=(on_tags.text,)), times))
     k.equal([r for r in rows if (r.values[1] or 0) > 0.3 and on_clock.holds(g.clock(r.t, s.zone))],
             k.ask(s.but(where=("b.c0 > 0.3", on_tags.text, on_clock.text)), times))
@@ -263,88 +190,47 @@ def descending(k):
     k.equal(sorted(back, key=lambda r: r[:2], reverse=True), back)
 
 
-def through_subqueries(k, s, conditions):
-    """Puts up to two subqueries that pass the points on below s, and spreads the conditions."""
-    places = [[] for _ in range(k.choice([1, 1, 2, 3]))]
-    for condition in conditions:
-        k.choice(places).append(condition.text)
-    source = "m"
-    for where in places[1:]:
-        source = (f"(SELECT {k.choice(['*', 'v, n, big, up'])} FROM {source}"
-                  + " WHERE " * bool(where) + " AND ".join(where) + k.choice([")", " GROUP BY *)"]))
-    return s.but(sources=(source,), where=places[0])
+def using(k):
+    """a side with USING pairs by the listed tags, and only conditions on those narrow it"""
+    k.steady, k.ties = True, False
+    tags, interval, total = k.choice([k.tags(), ("h", "r")]), k.choice(g.INTERVALS), k.chance(0.15)
+    listed = tuple(tag for tag in tags if k.chance(0.4))
+    sides = (k.select(k.choice([1, 1, 2]), tags, "intervals", interval),
+             k.select(k.choice([1, 1, 2]), listed, "total" if total else "intervals", interval))
+    s = g.Select(("a.c0", "b.c0"), sides, k.choice(g.JOINS[:2]), using=("time", *listed), tags=tags,
+                 zone=k.choice(g.ZONES))
+    times = k.range(s)
+    for on_tags in k.some(g.ON_TAGS, 0.5):
+        s, sides = s.but(where=(on_tags.text,)), s.narrowed(on_tags).sources
+    a, b = (valued(k.ask(g.Select(("c0",), (side,), tags=side.tags, zone=s.zone), times))
+            for side in sides)
+
+    def key(r):
+        return tuple(tag for tag in r.tags if tag[0] in listed), total or r.t
+
+    partners, needed = {key(r): r.values for r in b}, 1 if s.join == "LEFT" else 2
+    wanted = [r._replace(values=r.values + partners.get(key(r), [None])) for r in a]
+    k.equal(*([r for r in rows if None not in r.values[:needed]]
+              for rows in (wanted, k.ask(s, times, k.store()))))
 
 
-def groups_of(k, s, field, conditions):
-    groups = collections.defaultdict(lambda: collections.defaultdict(list))
-    for p in k.world.points:
-        if p.name == "m" and (x := getattr(p, field)) is not None and all(c(p) for c in conditions):
-            tags = tuple((tag, getattr(p, tag)) for tag in s.tags)
-            groups[tags][p.h, p.r].append((p.t, Fraction(x) if field == "v" else int(x)))
-    return {tags: list(series.values()) for tags, series in groups.items()}
+def types(k):
+    """shards before the range do not decide the types of names"""
+    k.ties = False
+    s = k.statement() if k.chance(0.5) else g.Select(
+        (k.choice(g.TYPED),), ("m",), tags=k.tags(), interval=k.choice(g.INTERVALS),
+        where=[c.text for c in k.some(g.ON_TAGS + g.ON_FIELDS, 0.5)],
+        fill=k.choice(["none", "carry"]), zone=k.choice(g.ZONES))
+    s = s.everywhere(lambda x: x if x.subqueries() else x.but(sources=("m",)))
+    changed = s.everywhere(lambda x: x if x.subqueries() else x.but(
+        sources=("changed",), where=(*x.where, "h != 'z'")))
+    k.alike(k.ask(s, times := k.range(s)), k.ask(changed, times, k.store()))
 
 
-def modelled(k, name, fields, carry=False):
-    field, plain = k.choice(fields), name in model.PLAIN
-    s = g.Select((), (), tags=k.tags(), zone=k.choice(g.ZONES), fill="carry" * carry,
-                 interval=k.choice(g.INTERVALS + [None] * 3 * (not carry)),
-                 part=k.choice(list(g.PARTS)) * (not carry and k.chance(0.25)))
-    on_points = k.some(g.ON_TAGS, 0.3) + k.some(g.ON_FIELDS, 0.3)
-    on_clocks = k.some(g.ON_CLOCKS, 0.4)
-    start, end = k.range(s, (1, 10 if s.part == "hour" else 60))
-    steps = (s.interval and name != "integral" and s.part != "hour" and field != "big"
-             and k.chance(0.2))
-    since = g.FIRST - 70 * g.DAY if steps else start
-    passes = [c.holds for c in on_points]
-    if plain:
-        passes.append(lambda p: all(c.holds(g.clock(p.t, s.zone)) for c in on_clocks))
-    if name == "integral":
-        passes.append(lambda p: start <= p.t < end)
-    spans, wanted = model.spans_of(s, on_clocks * (not plain), since, end), []
-    for tags, group in groups_of(k, s, field, passes).items():
-        rows = model.carried(name, group, spans) if plain else getattr(model, name)(group, spans)
-        if carry and name == "increase":
-            rows = {key: rows[key]
-                    for key in model.carried("count", group, model.spans_of(s, [], since, end))}
-        wanted += [Row(tags, t, part, [float(value)])
-                   for (t, part), value in (model.differences(rows) if steps else rows).items()
-                   if not steps or t >= s.interval.around(start, s.zone)[0]]
-
-    argument = k.choice([field] * 6 + ["*"] * (not steps) + [f"/^{field}$/"])
-    s = through_subqueries(k, s, on_points + on_clocks)
-    s = s.but(columns=(("difference(%s)" if steps else "%s") % f"{name}({argument})",
-                       *k.some([k.call(s)], 0.3)),
-              tail="ORDER BY time DESC" * (not steps and k.chance(0.2)))
-    got = k.ask(s, (start, end), k.choice(list(k.world.stores)))
-    shown = "c0" if argument == field else f"c0_{field}"
-    got = column(got, k.columns.index(shown)) if got and shown in k.columns else []
-    k.alike(*([r for r in rows if name != "integral" or not close(r.values[0], 0)]
-              for rows in (wanted, got)))
-
-
-def increase(k):
-    """increase() equals the model"""
-    modelled(k, "increase", ["n", "n", "big", "v"], k.chance(0.3))
-
-
-def held(k):
-    """time_weighted_mean() equals the model"""
-    modelled(k, "time_weighted_mean", ["v", "n", "big", "up"], k.chance(0.2))
-
-
-def integral(k):
-    """integral() equals the model, and counts no time that a condition leaves out"""
-    modelled(k, "integral", ["v", "n"])
-
-
-def carry(k):
-    """fill(carry) equals the model, and continues the last point"""
-    modelled(k, k.choice(list(model.PLAIN)), ["v", "n"], True)
-
-
+OF_FORMS = {law.__name__: law for law in (*laws_values.OF_FORMS, using, types)}
 LAWS = {law.__name__: law for law in (
     zone, before, whole, into, limits, storage, fills, neighbours, nested, conditions, totals,
-    clauses, descending, increase, held, integral, carry)}
+    clauses, descending, *laws_values.LAWS)}
 
 
 def start_stores(stack, points):
@@ -353,7 +239,8 @@ def start_stores(stack, points):
 
     def load(where, days, rows, *options):
         must("tsm-query", *where, CREATE % days)
-        must("tsm-ingest", "-q", *where, "-b", "d", *options, stdin=g.lines(rows).encode())
+        must("tsm-ingest", "-q", *where, "-b", "d", *options,
+             stdin=(g.OLD_TYPES + g.lines(rows)).encode())
 
     def url(name):
         return "-H", f"http://127.0.0.1:{stores[name].port}"
@@ -367,7 +254,8 @@ def start_stores(stack, points):
         "split": cluster.Proxy(work + "/split")}.items()}
     stores["files"].execute("CREATE DATABASE target WITH SHARD DURATION 1000d")
     stores["split"].execute(CREATE % 100)
-    stores["split"].cluster("place", "d.m", "--by", "h")
+    for name in "d.m", "d.changed":
+        stores["split"].cluster("place", name, "--by", "h")
     load(url("memory"), 1000, points[::-1])
     load(url("dense"), 7, points[1::2] + points[::10])
     load(url("split"), 100, points)
@@ -377,12 +265,14 @@ def start_stores(stack, points):
     return stores
 
 
-def check(world, name):
-    failures, telling = [], 0
-    for i in range(world.cases):
-        case = Case(f"{world.seed} {name} {i}", world)
+def check(world, name, forms):
+    law, failures, telling = (LAWS | OF_FORMS)[name], [], 0
+    cases = world.cases // 2 if forms else world.cases
+    name += " with forms" * bool(forms and name in LAWS)
+    for i in range(cases):
+        case = Case(f"{world.seed} {name} {i}", world, forms)
         try:
-            LAWS[name](case)
+            law(case)
             telling += case.compared > 0
         except Skipped:
             pass
@@ -392,24 +282,29 @@ def check(world, name):
             raise Failure(f"no answer to {case.asked[-1]}") from e
     found = [line for lines in sorted(failures, key=lambda f: len(f[0]))[:SHOWN] for line in lines]
     found += [f"{len(failures)} cases fail"] * bool(failures)
-    found += ["too few cases compare values"] * (telling * 2 < world.cases and not world.without)
-    return f"{name}: {LAWS[name].__doc__} ({telling} of {world.cases} cases have values)", found
+    found += ["too few cases compare values"] * (telling * 2 < cases and not world.without)
+    return f"{name}: {law.__doc__} ({telling} of {cases} cases have values)", found
 
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("--only", choices=LAWS, action="append")
+    parser.add_argument("--only", choices=LAWS | OF_FORMS, action="append")
+    parser.add_argument("--form", choices=g.FORMS, action="append")
     parser.add_argument("--without")
     parser.add_argument("--points", type=argparse.FileType("w"), dest="file")
     parser.add_argument("cases", type=int, nargs="?", default=80)
     parser.add_argument("seed", type=int, nargs="?", default=1)
     world = parser.parse_args()
-    world.points = list(g.points(world.seed))
+    points = list(g.points(world.seed))
+    points += g.other_types(points) + g.ticks()
+    world.points = {name: list(same) for name, same in itertools.groupby(points, lambda p: p.name)}
     if world.file:
-        print(g.lines(world.points), end="", file=world.file, flush=True)
+        print(g.OLD_TYPES + g.lines(points), end="", file=world.file, flush=True)
     with contextlib.ExitStack() as stack:
-        world.stores = start_stores(stack, world.points)
-        return report([check(world, name) for name in world.only or LAWS])
+        world.stores = start_stores(stack, points)
+        names = world.only or LAWS | OF_FORMS
+        return report([check(world, name, ()) for name in names if name in LAWS and not world.form]
+                      + [check(world, name, world.form or g.FORMS) for name in names])
 
 
 if __name__ == "__main__":

@@ -21,8 +21,18 @@ PLAIN = {"mean": statistics.mean, "sum": sum, "count": len, "min": min, "max": m
 @functools.cache
 def hours(zone):
     """(start, clock) of each hour that the zone's clocks show."""
-    quarters = ((t, clock(t, zone)) for t in range(FIRST - 80 * DAY, END + 200 * DAY, HOUR // 4))
-    return [next(run) for _, run in itertools.groupby(quarters, lambda q: q[1].hour)]
+    t, starts = FIRST - 200 * DAY, []
+    while t < END + 300 * DAY:
+        starts.append((t, local := clock(t, zone)))
+        t += HOUR - local.minute * 60
+    return starts
+
+
+@functools.cache
+def changes(zone):
+    """The times at which the clocks change, within an hour."""
+    return [u for (t, a), (u, b) in itertools.pairwise(hours(zone))
+            if FIRST < t < END and (b - a).total_seconds() != u - t]
 
 
 def spans_of(s, conditions, start, end):
@@ -38,6 +48,31 @@ def spans_of(s, conditions, start, end):
         goes_on = spans and spans[-1][1:] == (t, key)
         spans.append((spans.pop()[0] if goes_on else max(t, start), until, key))
     return spans
+
+
+class Stored:
+    """The SELECT without shift() that reads the same data, and the relation of their times."""
+
+    def __init__(self, s):
+        self.shown, self.select = s, s.but(shift=None)
+        if s.shift and s.interval:
+            self.select = self.select.but(interval=s.interval._replace(
+                offset=s.interval.offset - s.shift.hours, phase=-s.shift.months))
+
+    def move(self, t, sign):
+        """Forward (1) or back (-1). None if t has no counterpart."""
+        shift, zone = self.shown.shift, self.shown.zone
+        if not shift:
+            return t
+        own, other = (self.select.interval, self.shown.interval)[::sign]
+        if not own:
+            return shift.instant(t, zone, sign)
+        k = own.number(clock(t, zone))
+        if not (local := shift.local(own.local(k), sign)):
+            return None
+        start, end = (other.start(other.number(local) + i, zone) for i in (0, 1))
+        moved = start if t == own.start(k, zone) else shift.instant(t, zone, sign)
+        return moved if moved and start <= moved < end else None
 
 
 def within(series, start, end):
@@ -75,6 +110,17 @@ def time_weighted_mean(group, spans):
     return {key: sum(values) / len(values) for key, values in means.items()}
 
 
+def held_at_most(seconds, group, spans):
+    """time_weighted_mean() with a duration: the series are weighted by their held time."""
+    area, held = collections.Counter(), collections.Counter()
+    for series in group:
+        for key, start, end, (t, value), _ in pieces(series + [(2 * END, 0)], spans):
+            if (length := min(end, t + seconds) - start) > 0:
+                area[key] += value * length
+                held[key] += length
+    return {key: Fraction(area[key], held[key]) for key in held}
+
+
 def merged(group):
     return sorted(itertools.chain(*group))
 
@@ -90,13 +136,13 @@ def integral(group, spans):
     return rows
 
 
-def carried(name, group, spans):
-    """Of points with the same time, the largest is the last."""
-    series, rows = merged(group), {}
+def plain(name, group, spans, carry):
+    """A function of PLAIN. Of points with the same time, the largest is the last."""
+    series, rows = merged(group), collections.defaultdict(list)
     for start, end, key in spans:
-        if found := within(series, start, end) or within(series, 0, start)[-1:]:
-            rows[key] = PLAIN[name]([value for _, value in found])
-    return rows
+        for _, value in within(series, start, end) or within(series, 0, start)[-1:] * carry:
+            rows[key].append(value)
+    return {key: PLAIN[name](values) for key, values in rows.items()}
 
 
 def differences(rows):
