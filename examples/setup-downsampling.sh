@@ -32,7 +32,7 @@ seconds() {
     while [[ $rest =~ ^([0-9]{1,9})([smhdw])(.*) ]]; do
         sum=$((sum + 10#${BASH_REMATCH[1]} * ${unit[${BASH_REMATCH[2]}]})) rest=${BASH_REMATCH[3]}
     done
-    [[ -z $rest && $sum -gt 0 ]] || refuse "'$1' is no duration such as 30d"
+    [[ -z $rest && $sum -gt 0 ]] || refuse "'$1' is no duration such as 30d or 365d"
     echo "$sum"
 }
 
@@ -120,6 +120,16 @@ check_server() {
     [ -s "$tmp/list" ] || fail "no continuous query ran in $wait; see --continuous-interval"
 }
 
+# Prints the spans that can have values. A held value also fills the time without a raw shard.
+spans() {
+    local from stop reached=
+    while read -r from stop; do
+        [[ -z $reached || ${columns,,} != *time_weighted_mean* ]] || echo "$reached $from"
+        echo "$from $stop"
+        reached=$stop
+    done < <(cat "$tmp/shards" && echo "$end $end")
+}
+
 # each_slice COMMAND: sets $from and $slice. A slice lies in one shard, so a field has one type.
 each_slice() {
     local to stop limit
@@ -133,7 +143,7 @@ each_slice() {
             slice="WHERE time >= ${from}s AND time < ${to}s $group"
             "$1"
         done
-    done 4<"$tmp/shards"
+    done 4< <(spans)
 }
 
 # Values are read as CSV, because TSV shows an empty string like a null. Cells keep their quotes.
@@ -225,6 +235,8 @@ check_columns() {
         (list "$alone WHERE time > now() - 1s $group") 2>/dev/null || continue
         : >"$tmp/tried" && each_slice try_column
         [ -s "$tmp/tried" ] || refuse "no measurement gives a value for${column#,}"
+        [[ ${column,,} =~ [[:space:]\)]as[[:space:]\"*]|\(\ *[*/] ]] ||
+            refuse "give${column#,} the name of a field with AS"
         column=
     done 5< <([[ $columns != *,* ]] || echo "${columns#*,},")
     [ -z "$column" ] || fail "$(<"$tmp/errors")"

@@ -71,7 +71,8 @@ stops() {
     stops 1 'not found' y 30d
     stops 1 'maks' -c 'maks(v)' x 30d
     stops 2 'value for max(wat)' -c 'percentile(v, 95) AS "a,b", max(wat) AS v, min(v)' x 30d
-    stops 2 'value for last(/_totl' -c 'max(v)' -c 'last(/_totl$/) AS *' x 30d
+    stops 2 'with AS' -c 'last(v)' x 30d
+    stops 2 'value for last(/_totl' -c 'max(*)' -c 'last(/_totl$/) AS *' x 30d
     cmp data/meta/meta.db before
     q 'CREATE CONTINUOUS QUERY c ON x BEGIN SELECT sum(v) INTO n FROM m GROUP BY time(1w) END'
     stops 2 'would expire' x 30d
@@ -262,4 +263,13 @@ stops() {
     q 'ALTER RETENTION POLICY autogen ON x DURATION INF'
     crash 1
     stops 1 'group 2' x 30d
+}
+
+@test "a held value fills the days without a raw shard" {
+    local t=$(($(date +%s) / 86400 * 86400 - 5 * 86400))
+    serve
+    q 'CREATE DATABASE x WITH SHARD DURATION 1d NAME autogen'
+    points "m v=10 $t" "m v=20 $((t + 3 * 86400))" "p on=true $t" "p on=1i $((t + 86400))"
+    downsample -c 'time_weighted_mean(v) AS v' x 30d
+    [[ $(q "SELECT count(v), mean(v) FROM hourly.m WHERE time < ${t}s + 5d") == *,120,14 ]]
 }
