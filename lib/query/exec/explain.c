@@ -316,7 +316,7 @@ static int give_lines(struct tsm_sink *sink, const char *column, struct tsm_str 
 
 static int explain(struct explainer *x, const struct tsm_select *s)
 {
-    struct tsm_compiled c;
+    struct tsm_compiled c = {0};
     int rc = tsm_select_check_sources(x->q, s, x->err);
     if (rc == TSM_OK)
         rc = tsm_compile(&x->arena, s, x->q->opt->now, &c, x->err);
