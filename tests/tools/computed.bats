@@ -211,3 +211,17 @@ END
     run -0 tsm-raftd -d data --flush
     [[ $output == *'an expression in an aggregate'* ]]
 }
+
+@test "AND and OR give 0 or 1 beside a constant; a subquery must show the tags of an expression" {
+    sample
+    answers <<END
+sum(a AND true), sum(a OR false), sum(ok AND true), sum(a > 2 OR true) FROM m # 5,5,1,5
+sum(a * (h = 'p')) FROM (SELECT a FROM m GROUP BY h) # 5
+sum(a * (h = 'p')) FROM (SELECT a FROM m GROUP BY *) # 5
+sum(a * (h = 'p')) FROM (SELECT a, h FROM m) # 5
+END
+    refuses <<END
+SELECT sum(a * (h::tag = 'p')) FROM (SELECT a FROM m) GROUP BY h # GROUP BY of the subquery
+SELECT sum(a * (h = 'p')) FROM (SELECT a FROM m) # GROUP BY of the subquery
+END
+}

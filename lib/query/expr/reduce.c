@@ -80,6 +80,7 @@ struct folder {
     const struct tsm_zone *zone; /* of times in quotes */
     const struct tsm_zone *calendar;
     bool strict;
+    bool in_aggregate; /* there, `x AND true` is 0 or 1, and not the same as x */
 };
 
 static bool parse_time(const struct folder *k, struct tsm_str text, int64_t *t)
@@ -412,14 +413,14 @@ static bool is_bool(const struct tsm_expr *e, bool value)
 static struct tsm_expr *reduce_binary(const struct folder *k, enum tsm_token op, struct tsm_expr *l,
                                       struct tsm_expr *r)
 {
-    if (op == TSM_TOK_AND) {
+    if (op == TSM_TOK_AND && !k->in_aggregate) {
         if (is_bool(l, false) || is_bool(r, false))
             return make_bool(k->a, false);
         if (is_bool(l, true))
             return r;
         if (is_bool(r, true))
             return l;
-    } else if (op == TSM_TOK_OR) {
+    } else if (op == TSM_TOK_OR && !k->in_aggregate) {
         if (is_bool(l, true) || is_bool(r, true))
             return make_bool(k->a, true);
         if (is_bool(l, false))
@@ -535,8 +536,10 @@ static struct tsm_expr *reduce(const struct folder *k, const struct tsm_expr *e)
         out->u.call.name = e->u.call.name;
         out->u.call.nargs = e->u.call.nargs;
         out->u.call.args = tsm_arena_calloc(k->a, e->u.call.nargs * sizeof *out->u.call.args);
+        struct folder within = *k;
+        within.in_aggregate = k->in_aggregate || tsm_expr_is_aggregate(e);
         for (size_t i = 0; i < e->u.call.nargs; i++)
-            out->u.call.args[i] = reduce(k, e->u.call.args[i]);
+            out->u.call.args[i] = reduce(&within, e->u.call.args[i]);
         below = tsm_expr_is_math(out) ? fold_call(k, out)
                                       : tsm_fold_calendar_call(k->a, k->calendar, out);
         if (below)
@@ -798,7 +801,7 @@ int tsm_condition_split_in(struct tsm_arena *a, const struct tsm_expr *condition
     *range = (struct tsm_time_range){0};
     if (!condition)
         return TSM_OK;
-    struct split s = {{a, &now, zone, zone, strict}, err};
+    struct split s = {{a, &now, zone, zone, strict, false}, err};
     int code = split(&s, condition, rest, range);
     if (code)
         return code;

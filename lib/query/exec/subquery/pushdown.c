@@ -209,6 +209,30 @@ static int check_groups(struct tsm_run *r, struct tsm_err *err)
     return code;
 }
 
+static bool note_hidden_tag(void *ctx, const struct tsm_expr *e)
+{
+    struct names *k = ctx;
+    const struct tsm_run *b = k->from;
+    if (e->kind == TSM_EXPR_VAR && !column_of(b, e->u.var.name) && has_tag(b, e->u.var.name) &&
+        tsm_names_find(b->own, b->nown, e->u.var.name) == SIZE_MAX)
+        k->hidden = e;
+    return true;
+}
+
+/* In an aggregate's expression, a tag that the subquery b does not show would count as empty. */
+static int check_expressions(const struct tsm_run *r, struct tsm_run *b, struct tsm_err *err)
+{
+    struct names k = {.from = b};
+    for (size_t i = 0; i < r->c->computed && !is_search(r); i++)
+        if (r->c->fields[i].expr->kind != TSM_EXPR_VAR)
+            tsm_expr_walk(r->c->fields[i].expr, note_hidden_tag, &k);
+    if (!k.hidden)
+        return TSM_OK;
+    return tsm_err_set(err, TSM_EQUERY,
+                       "an aggregate names the tag %.*s: add it to the GROUP BY of the subquery",
+                       (int)k.hidden->u.var.name.n, k.hidden->u.var.name.p);
+}
+
 int tsm_push_conditions(struct tsm_run *r, struct tsm_err *err)
 {
     int code = r->c->stmt->joins && !is_search(r) ? check_groups(r, err) : TSM_OK;
@@ -222,6 +246,7 @@ int tsm_push_conditions(struct tsm_run *r, struct tsm_err *err)
             code = place_terms(r, b, err);
         else if (!b->filtered)
             b->filter = r->shape->condition;
+        code = code ? code : check_expressions(r, b, err);
         code = code ? code : tsm_push_conditions(b, err);
     }
     return code;
