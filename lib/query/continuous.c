@@ -10,6 +10,7 @@
 #include <inttypes.h>
 
 #include "base/time.h"
+#include "influxql/extension.h"
 #include "influxql/parser.h"
 
 #include "query/exec/conflict.h"
@@ -187,19 +188,37 @@ static int64_t kept_from(void *running, int64_t t)
 }
 
 /* The first end of a source's shard after t, at most `end`. Other groups' shards are not listed. */
-static int64_t shard_end(const struct running *r, const struct tsm_select *s, int64_t t,
-                         int64_t end)
+static int64_t shard_end(const struct running *r, int64_t t, int64_t end)
 {
+    const struct tsm_select *s = r->select;
     for (const struct tsm_source *from = s->sources; from < s->sources + s->nsources; from++) {
         const struct tsm_rp *rp = policy_of(r, from);
-        if (from->subquery)
-            end = shard_end(r, from->subquery, t, end);
         if (rp && tsm_time_truncate(end, rp->shard_group_duration) > t)
             end = tsm_time_truncate(t, rp->shard_group_duration) + rp->shard_group_duration;
         for (size_t i = 0; rp && i < rp->ngroups; i++)
             end = rp->groups[i].end > t && rp->groups[i].end < end ? rp->groups[i].end : end;
     }
     return end;
+}
+
+static bool find_transform(void *found, const struct tsm_expr *e)
+{
+    enum tsm_function fn = e->kind == TSM_EXPR_CALL ? tsm_function_find(e->u.call.name)
+                                                    : TSM_FUNCTIONS;
+    *(bool *)found |= fn != TSM_FUNCTIONS && tsm_function_row(fn)->kind == TSM_KIND_TRANSFORM;
+    return true;
+}
+
+/* Whether s has AS *, and nothing whose rows could change if its range were cut at shards. */
+static bool runs_by_shard(const struct tsm_select *s)
+{
+    bool whole = s->shift || s->limit || s->offset || s->slimit || s->soffset ||
+                 s->fill == TSM_FILL_PREVIOUS || s->fill == TSM_FILL_LINEAR ||
+                 s->fill == TSM_FILL_NUMBER;
+    for (size_t i = 0; i < s->nsources; i++)
+        whole = whole || s->sources[i].subquery;
+    tsm_select_walk(s, find_transform, &whole);
+    return !whole && tsm_select_keeps_names(s);
 }
 
 /* With AS *, each shard gets its own statement, because a field has one type only within a shard.
@@ -211,10 +230,10 @@ static int run_select(struct running *r, int64_t now, struct tsm_continuous_repo
     r->warning.code = TSM_OK;
     int rc = TSM_OK;
     for (int64_t from = report->start, to; from < report->end && (!rc || is_final(rc)); from = to) {
-        int64_t border = shard_end(r, r->select, from, report->end);
+        int64_t border = shard_end(r, from, report->end);
         to = tsm_schedule_floor(&r->schedule, border);
         to = to > from ? to : tsm_schedule_ceiling(&r->schedule, border);
-        if (to <= from || border == report->end || !tsm_select_keeps_names(r->select))
+        if (to <= from || border == report->end || !runs_by_shard(r->select))
             to = report->end;
         else if (to > border && from < kept_from(r, r->now) && from >= kept_from(r, to))
             continue;

@@ -213,3 +213,21 @@ END
     shows 'SELECT sum(*) AS * FROM /s|wide/' 's value="off" 0' 'wide note="20",value=210i 0'
     shows 'SELECT mean(/note/) AS * FROM wide' 'wide note="20" 0'
 }
+
+@test "a continuous query carries fills and running totals across shards" {
+    local t=$(($(date +%s) / 3600 * 3600 - 7200)) every='ON x RESAMPLE FOR 5h BEGIN SELECT'
+    tsm-query -d data 'CREATE DATABASE x WITH SHARD DURATION 1h'
+    printf 'm v=%s %s\n' 1 $((t - 600)) 2 $((t + 600)) | tsm-ingest -q -d data -b x --precision s
+    ask "CREATE CONTINUOUS QUERY a $every last(*) AS * INTO a FROM m
+            GROUP BY time(10m) fill(previous) END;
+        CREATE CONTINUOUS QUERY b $every cumulative_sum(sum(*)) AS * INTO b FROM m
+            GROUP BY time(10m) END"
+    tsm-query -d data --run-continuous-queries
+    [[ $(ask "SELECT v FROM a WHERE time = ${t}s") == *,1 ]]
+    [[ $(ask 'SELECT last(v) FROM b') == *,3 ]]
+}
+
+@test "EXPLAIN takes a column that suits only some measurements" {
+    printf '%s 2024-01-01\n' 'm v=1,s="a"' 'n v=2' | put
+    [[ $(ask 'EXPLAIN SELECT mean(*) AS *, sum(s > 1) FROM m, n') == *'NUMBER OF BLOCKS: 2'* ]]
+}

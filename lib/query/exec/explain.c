@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "query/exec/each_measurement.h"
 #include "query/exec/run.h"
 #include "query/exec/shift_plan.h"
 #include "store/read/key_facts.h"
@@ -320,6 +321,7 @@ static int explain(struct explainer *x, const struct tsm_select *s)
     int rc = tsm_select_check_sources(x->q, s, x->err);
     if (rc == TSM_OK)
         rc = tsm_compile(&x->arena, s, x->q->opt->now, &c, x->err);
+    c.one_of_several = tsm_runs_for_each_measurement(s);
     if (rc == TSM_OK)
         rc = tsm_shift_plan(&c, x->q->opt->now, x->err);
     return rc == TSM_OK ? explain_compiled(x, &c) : rc;
