@@ -238,7 +238,7 @@ shards() {
     LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/ahead start 1 --join "$(raft 0)"
     LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/behind start 2 --join "$(raft 0)"
     wait_until status_is 0 3
-    wait_until level_is 5
+    wait_until level_is 6
     tsm-cluster -H "$(url 0)" lead "$(raft 0)"
     ask_all 0 'CREATE DATABASE x'
     ask_all 0 'CREATE RETENTION POLICY p ON x DURATION 2h REPLICATION 1'
