@@ -5,6 +5,7 @@ A series is a pair of a measurement and sorted tags.
 """
 
 from collections import Counter
+from fractions import Fraction
 
 from points import DAY, SECOND, SECONDS, WEEKS
 
@@ -34,12 +35,12 @@ def holding_time(policy, rows):
         length = min(time + 2 * SECOND, following.get(series, END)) - max(time, SINCE)
         following[series] = time
         if length > 0:
-            area[series] += f * length
+            area[series] += Fraction(f) * length
             held[series] += length
     return (
         f"SELECT time_weighted_mean(f::float, 2s) AS f FROM {policy}./.*/ "
         f"WHERE time >= {SINCE} AND time < {END} GROUP BY *",
-        {(series, "f", SINCE): area[series] / held[series] for series in held},
+        {(series, "f", SINCE): float(area[series] / held[series]) for series in held},
     )
 
 
