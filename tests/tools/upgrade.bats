@@ -78,7 +78,7 @@ starts_after_crash() {
     put 8000 10
     crash 0 1 2
     for n in 0 1 2; do member $n; done
-    for n in 0 1 2; do wait_until has_level $n 5; done
+    for n in 0 1 2; do wait_until has_level $n 6; done
     is_whole
 }
 
@@ -125,7 +125,7 @@ write_on() {
         member $n
         wait_until status_is $n 0
     done
-    for n in 0 1 2; do wait_until has_level $n 5; done
+    for n in 0 1 2; do wait_until has_level $n 6; done
     progress
     touch enough
     wait "${pids[3]}"
