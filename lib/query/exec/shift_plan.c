@@ -157,7 +157,7 @@ static void move_grid(struct tsm_compiled *c, const struct tsm_shift_step *step)
     }
 }
 
-/* Moves c and its subqueries to stored times. end: the shown time at which they end at the latest. */
+/* Moves c and its subqueries to stored times. They end no later than the shown time `end`. */
 static int move_back(struct tsm_compiled *c, const struct tsm_shift *s, int64_t end,
                      struct tsm_err *err)
 {
