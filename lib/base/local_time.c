@@ -1,6 +1,7 @@
 /* base/local_time.c: converts local times to instants, using 128 bits to avoid overflow. */
 #include "base/local_time.h"
 
+#include "base/wide.h"
 #include "base/banned.h"
 
 static int64_t clamped(__int128 t)
@@ -8,15 +9,9 @@ static int64_t clamped(__int128 t)
     return t < TSM_TIME_MIN ? TSM_TIME_MIN : t > INT64_MAX ? INT64_MAX : (int64_t)t;
 }
 
-static int64_t floor_mod(__int128 x, int64_t d)
-{
-    int64_t rest = (int64_t)(x % d);
-    return rest < 0 ? rest + d : rest;
-}
-
 int64_t tsm_local_first(const struct tsm_zone *zone, __int128 local)
 {
-    int64_t nanoseconds = floor_mod(local, TSM_SEC),
+    int64_t nanoseconds = tsm_floor_mod(local, TSM_SEC),
             shown = (int64_t)((local - nanoseconds) / TSM_SEC);
     int64_t from, to = shown - TSM_DAY / TSM_SEC, seconds;
     do {
@@ -43,7 +38,7 @@ struct tsm_local_days tsm_local_days(const struct tsm_zone *zone, int64_t length
                                      int64_t t)
 {
     __int128 local = (__int128)t + tsm_zone_offset(zone, t);
-    local -= floor_mod(local - offset, length);
+    local -= tsm_floor_mod(local - offset, length);
     struct tsm_local_days days = {.end = tsm_local_first(zone, local)};
     do { /* a clock that is put back may show the interval before again */
         local += length;

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/wait.h"
+#include "base/wide.h"
 #include "edit/impl.h"
 #include "edit/rule.h"
 #include "format/line_fit.h"
@@ -357,25 +358,20 @@ static int refuse_shard(const struct gather *g, const char *why, struct tsm_err 
                        g->policy->name.p, from, to, why);
 }
 
-static int64_t clamp(__int128 time, int64_t from, int64_t to)
-{
-    return time < from ? from : time > to ? to : (int64_t)time;
-}
-
 /* The shard that has this time, or that a write would make between the others. */
 static struct tsm_copier_shard shard_at(const struct gather *g, int64_t time)
 {
-    const int64_t length = clamp(g->policy->shard_duration, TSM_SEC, INT64_MAX);
+    const int64_t length = tsm_clamp(g->policy->shard_duration, TSM_SEC, INT64_MAX);
     const int64_t start = tsm_time_truncate(0, length);
     const __int128 from = time - (((__int128)time - start) % length + length) % length;
-    struct tsm_copier_shard s = {clamp(from, TSM_TIME_MIN, time),
-                                 clamp(from + length - 1, time, TSM_TIME_MAX), false};
+    struct tsm_copier_shard s = {tsm_clamp(from, TSM_TIME_MIN, time),
+                                 tsm_clamp(from + length - 1, time, TSM_TIME_MAX), false};
     for (size_t i = 0; i < g->targets.n; i++) {
         const struct tsm_copier_shard *x = &g->targets.items[i];
         if (x->to < time)
-            s.from = clamp(x->to + 1, s.from, time);
+            s.from = tsm_clamp(x->to + 1, s.from, time);
         else if (x->from > time)
-            s.to = clamp(x->from - 1, time, s.to);
+            s.to = tsm_clamp(x->from - 1, time, s.to);
         else
             return *x;
     }
@@ -397,7 +393,7 @@ static int aim_shift(const struct reading *r, struct tsm_err *err)
                             err);
     if (!g->tallied || s.from != g->target_shard.from)
         enter_target(g, s);
-    g->latest = clamp(r->last + by, g->latest, TSM_TIME_MAX);
+    g->latest = tsm_clamp(r->last + by, g->latest, TSM_TIME_MAX);
     return 0;
 }
 
@@ -406,8 +402,8 @@ static int cut_at_shards(const struct reading *r, struct tsm_err *err)
 {
     const __int128 by = r->g->e->command.by;
     const struct tsm_copier_shard s = shard_at(r->g, (int64_t)((r->first + by + r->last + by) / 2));
-    const int64_t starts[] = {r->first, clamp(s.from - by, r->first, r->last),
-                              clamp(s.to - by, r->first, r->last) + 1, r->last + 1};
+    const int64_t starts[] = {r->first, tsm_clamp(s.from - by, r->first, r->last),
+                              tsm_clamp(s.to - by, r->first, r->last) + 1, r->last + 1};
     int rc = TSM_OK;
     for (size_t i = 0; i < 3 && rc == TSM_OK; i++)
         rc = read_piece(
@@ -474,8 +470,8 @@ static int read_or_skip(struct gather *g, struct piece all, struct tsm_err *err)
         e->command.on_invalid == TSM_EDIT_REFUSE)
         rc = tsm_edit_tally(
             &e->reader,
-            target_part(g, g->shard.from, clamp(oldest - 1, g->shard.from, g->shard.to)), &expired,
-            err);
+            target_part(g, g->shard.from, tsm_clamp(oldest - 1, g->shard.from, g->shard.to)),
+            &expired, err);
     bool skips = rc == TSM_OK && expired.types.n;
     tsm_edit_tally_release(&expired);
     if (!skips)

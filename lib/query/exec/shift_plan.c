@@ -3,27 +3,18 @@
 
 #include "base/account.h"
 #include "base/local_time.h"
+#include "base/wide.h"
 #include "influxql/extension.h"
 #include "query/exec/window.h"
 #include "base/banned.h"
 
 /* ---- intervals ------------------------------------------------------------------------------- */
 
-static int64_t floor_mod(__int128 x, int64_t d)
-{
-    return (int64_t)(x % d + (x % d < 0 ? d : 0));
-}
-
-static int64_t clamp(int64_t t, int64_t min, int64_t max)
-{
-    return t < min ? min : t > max ? max : t;
-}
-
 /* The local time at which an interval should begin, even if the clocks skip that time. */
 static __int128 nominal_start(const struct tsm_compiled *c, struct tsm_window w)
 {
     __int128 local = (__int128)w.start + tsm_zone_offset(c->calendar, w.start);
-    return local - floor_mod(local - c->offset, c->interval);
+    return local - tsm_floor_mod(local - c->offset, c->interval);
 }
 
 /* Returns the interval of `to` that corresponds to w, an interval of `from`. If there is none, the
@@ -59,7 +50,7 @@ static int64_t stored_border(const struct tsm_shift *s, int64_t t)
         return stored;
     struct tsm_window own = tsm_window_at(&s->shown_grid, t),
                       other = counterpart(&s->back, &s->shown_grid, &s->stored_grid, own);
-    return t == own.start ? other.start : clamp(stored, other.start, other.end);
+    return t == own.start ? other.start : tsm_clamp(stored, other.start, other.end);
 }
 
 static int64_t stored_end(const struct tsm_shift *s, int64_t last)
@@ -91,7 +82,7 @@ bool tsm_shift_row(const struct tsm_shift *s, int64_t *t)
         return exists || s->rows == TSM_SHIFT_TOTALS;
     struct tsm_window own = tsm_window_at(&s->stored_grid, stored),
                       other = counterpart(&s->forward, &s->stored_grid, &s->shown_grid, own);
-    *t = stored == own.start ? other.start : clamp(*t, other.start, other.end - 1);
+    *t = stored == own.start ? other.start : tsm_clamp(*t, other.start, other.end - 1);
     return other.start < other.end;
 }
 
@@ -153,7 +144,7 @@ static void move_grid(struct tsm_compiled *c, const struct tsm_shift_step *step)
         c->months.shift = (c->months.shift - step->months) % c->months.length;
         c->months.offset -= step->nanoseconds;
     } else if (c->interval) {
-        c->offset = floor_mod((__int128)c->offset - step->nanoseconds, c->interval);
+        c->offset = tsm_floor_mod((__int128)c->offset - step->nanoseconds, c->interval);
     }
 }
 
@@ -164,8 +155,8 @@ static int move_back(struct tsm_compiled *c, const struct tsm_shift *s, int64_t 
     const char *fault = fault_of(c, &s->forward);
     if (fault)
         return tsm_err_set(err, TSM_EQUERY, "shift() %s", fault);
-    c->tmax = clamp(c->tmax, INT64_MIN, end);
-    c->own_tmax = clamp(c->own_tmax, INT64_MIN, end);
+    c->tmax = tsm_clamp(c->tmax, INT64_MIN, end);
+    c->own_tmax = tsm_clamp(c->own_tmax, INT64_MIN, end);
     tsm_shift_range(s, &c->tmin, &c->tmax);
     tsm_shift_range(s, &c->own_tmin, &c->own_tmax);
     tsm_shift_range(s, &c->shard_tmin, &c->shard_tmax);
@@ -208,7 +199,7 @@ static int plan_one(struct tsm_compiled *c, int64_t now, struct tsm_err *err)
                             .stored_grid = *maker,
                             .drops = step.months || step.zone};
     if (s->rows == TSM_SHIFT_INTERVALS) /* an interval moves with the day on which it begins */
-        step.day_start = floor_mod(maker->offset, maker->interval);
+        step.day_start = tsm_floor_mod(maker->offset, maker->interval);
     s->forward = s->back = step;
     s->back.months = -step.months;
     s->back.nanoseconds = -step.nanoseconds;

@@ -1,6 +1,7 @@
 /* query/exec/time_cutter.c: slices shrink when they overflow, and grow when they are small. */
 #include "query/exec/time_cutter.h"
 
+#include "base/wide.h"
 #include "base/banned.h"
 
 struct tsm_time_cutter tsm_time_cutter_of(const struct tsm_compiled *c, int64_t tmin, int64_t tmax,
@@ -10,28 +11,23 @@ struct tsm_time_cutter tsm_time_cutter_of(const struct tsm_compiled *c, int64_t 
         .tmin = tmin, .tmax = tmax, .c = c, .whole = whole, .end = c->descending ? tmin : tmax};
 }
 
-static int64_t clamp(__int128 t, int64_t lo, int64_t hi)
-{
-    return t < lo ? lo : t > hi ? hi : (int64_t)t;
-}
-
 /* Lets the slice end one width after `from`. */
 static void cut(struct tsm_time_cutter *k, int64_t from)
 {
     if (k->c->descending) {
-        int64_t t = clamp((__int128)from - k->width, k->end, k->tmax);
-        k->tmin = k->whole ? clamp(tsm_window_at(k->c, t).start, k->end, t) : t;
+        int64_t t = tsm_clamp((__int128)from - k->width, k->end, k->tmax);
+        k->tmin = k->whole ? tsm_clamp(tsm_window_at(k->c, t).start, k->end, t) : t;
     } else {
-        int64_t t = clamp((__int128)from + k->width, k->tmin, k->end);
-        k->tmax = k->whole ? clamp(tsm_window_at(k->c, t).end - 1, t, k->end) : t;
+        int64_t t = tsm_clamp((__int128)from + k->width, k->tmin, k->end);
+        k->tmax = k->whole ? tsm_clamp(tsm_window_at(k->c, t).end - 1, t, k->end) : t;
     }
 }
 
 bool tsm_time_cutter_shrink(struct tsm_time_cutter *k, int64_t tmin, int64_t tmax)
 {
     struct tsm_time_cutter was = *k;
-    tmin = clamp(tmin, k->tmin, k->tmax);
-    tmax = clamp(tmax, tmin, k->tmax);
+    tmin = tsm_clamp(tmin, k->tmin, k->tmax);
+    tmax = tsm_clamp(tmax, tmin, k->tmax);
     k->width = ((uint64_t)tmax - (uint64_t)tmin) / 4;
     cut(k, k->c->descending ? tmax : tmin);
     return k->tmin > was.tmin || k->tmax < was.tmax;

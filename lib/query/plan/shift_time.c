@@ -2,6 +2,7 @@
 #include "query/plan/shift_time.h"
 
 #include "base/local_time.h"
+#include "base/wide.h"
 #include "base/banned.h"
 
 struct tsm_shift_step tsm_shift_step_of(const struct tsm_select *s, const struct tsm_zone *zone)
@@ -9,11 +10,6 @@ struct tsm_shift_step tsm_shift_step_of(const struct tsm_select *s, const struct
     return s->shift->kind == TSM_EXPR_MONTHS
                ? (struct tsm_shift_step){.months = s->shift->u.integer, .zone = zone}
                : (struct tsm_shift_step){.nanoseconds = s->shift->u.integer, .zone = zone};
-}
-
-static int64_t floor_div(__int128 x, int64_t d)
-{
-    return (int64_t)(x / d - (x % d < 0));
 }
 
 /* Months are counted from the year 0, days from 1970. */
@@ -31,7 +27,7 @@ bool tsm_shift_local(const struct tsm_shift_step *step, __int128 *local)
         return true;
     const __int128 length = (__int128)TSM_DAY;
     int year, month, day;
-    int64_t from = floor_div(*local - step->day_start, TSM_DAY);
+    int64_t from = tsm_floor_div(*local - step->day_start, TSM_DAY);
     tsm_date_of_days(from, &year, &month, &day);
     int64_t other = (int64_t)year * 12 + month - 1 + step->months;
     int64_t to = first_day(other) + day - 1, end = first_day(other + 1);
@@ -48,7 +44,7 @@ struct repeat {
 
 static struct repeat repeat_at(const struct tsm_zone *zone, int64_t t)
 {
-    int64_t seconds = floor_div(t, TSM_SEC), first = seconds, from, change;
+    int64_t seconds = tsm_floor_div(t, TSM_SEC), first = seconds, from, change;
     int64_t length = zone ? tsm_zone_twice(zone, &first) : 0;
     if (!length)
         return (struct repeat){0};
@@ -78,7 +74,7 @@ bool tsm_shift_instant(const struct tsm_shift_step *step, int64_t *t)
     struct repeat there = repeat_at(zone, *t);
     if (exists && there.length == here.length && there.left == here.left)
         return assign(t, *t + (__int128)here.length * TSM_SEC);
-    if (assign(t, ((__int128)floor_div(from, TSM_SEC) + here.left) * TSM_SEC))
+    if (assign(t, ((__int128)tsm_floor_div(from, TSM_SEC) + here.left) * TSM_SEC))
         tsm_shift_instant(step, t);
     return false;
 }
