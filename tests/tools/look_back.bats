@@ -56,6 +56,8 @@ d,h=b,room=hall state="ajar",t=18 2024-01-30
 d,h=b,room=hall state="open",t=20 2024-02-06
 d,h=b,room=hall state="shut",t=23 2024-02-07
 d,h=a n=3i,up=true 2024-02-06
+e,h=a state=2,up=0.5 2024-01-22
+e,h=a t=1 2024-02-06
 END
 }
 
@@ -84,6 +86,22 @@ check_types() {
     days "SELECT increase(n::integer) FROM d WHERE $DAILY" '' 3 ''
     days "SELECT last(state::float) FROM d WHERE $DAILY fill(carry)" 1 1 1
     days "SELECT last(state) FROM d WHERE $DAILY fill(carry) shift(2w)" 1 1 1
+    check_old_source
+}
+
+# Only a shard before the range has e's `state` and `up`, so their types do not hide those of d.
+check_old_source() {
+    local e d
+    for e in e '(SELECT * FROM e)' '(SELECT s AS state, up FROM (SELECT state AS s, up FROM e))' \
+        '(SELECT a.state AS state FROM (SELECT state FROM e) AS a
+            FULL JOIN (SELECT t FROM e) AS b)'; do
+        for d in d '(SELECT state, up FROM d)'; do
+            run -0 ask "SELECT last(state) FROM $e, $d WHERE $DAILY fill(carry)"
+            [[ $output == *05,ajar\ *06,open\ *07,shut* ]]
+            run -0 ask "SELECT time_weighted_mean(up) FROM $e, $d WHERE $DAILY"
+            [[ $output == *06,1\ *07,1* ]]
+        done
+    done
 }
 
 # split_cluster [PROGRAMS]: both data sets are split over two groups, and `ask` goes to their proxy.

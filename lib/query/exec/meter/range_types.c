@@ -1,8 +1,11 @@
 /* query/exec/meter/range_types.c: finds the names on which shards disagree, and their types. */
 #include "query/exec/meter/range_types.h"
 
+#include "base/alloc.h"
 #include "query/exec/conflict.h"
 #include "query/exec/meter/ranges.h"
+#include "query/exec/subquery/join.h"
+#include "query/plan/terms.h"
 #include "base/banned.h"
 
 /* Finds the SELECT, r or one below it, that has the same sources as s; or NULL. */
@@ -105,7 +108,77 @@ static bool needs_bits(const struct tsm_run *r, struct tsm_str name)
     return u.found;
 }
 
-/* in_range: a plan with only the shards of the range. */
+/* A SELECT's units as they would be without the shards outside its range. */
+struct probe {
+    struct tsm_compiled c;
+    struct tsm_shape shape;
+    struct tsm_plan plan;
+    struct tsm_run run;
+    bool found; /* by find_known() */
+};
+
+static void probe_release(struct probe *probe)
+{
+    tsm_plan_release(&probe->plan);
+    tsm_arena_release(&probe->run.arena);
+}
+
+static bool find_known(void *probe, const struct tsm_expr *e)
+{
+    struct probe *p = probe;
+    p->found |= e->kind == TSM_EXPR_VAR &&
+                tsm_plan_type(&p->plan, e->u.var.name) != TSM_DATA_UNKNOWN;
+    return true;
+}
+
+/* Whether the column of subquery b that its outer SELECT calls `name` reads anything in `below`. */
+static bool reads_range(const struct tsm_run *b, struct tsm_str alias, struct tsm_str name,
+                        struct probe *below)
+{
+    bool side = b->outer->c->stmt->joins && tsm_join_names(alias, name, &name);
+    below->found = false;
+    for (size_t i = 1; i < b->shape->nshown; i++) {
+        const struct tsm_out_column *column = &b->shape->columns[i];
+        if (!tsm_str_eq(side ? column->head.name : column->name, name))
+            continue;
+        below->found |= !tsm_expr_has(column->expr, TSM_EXPR_VAR);
+        tsm_expr_walk(column->expr, find_known, below);
+    }
+    return below->found;
+}
+
+/* The caller releases the probe, also after an error. */
+static int probe_open(struct probe *probe, const struct tsm_run *r,
+                      const struct tsm_select_source *source, struct tsm_err *err)
+{
+    struct tsm_plan *p = &probe->plan;
+    struct tsm_period range = tsm_range_asked(r);
+    *probe = (struct probe){.c = *r->c,
+                            .run = {.q = r->q, .c = &probe->c, .plan = p, .shape = &probe->shape}};
+    probe->run.nsources = r->c->stmt->nsources;
+    probe->c.shard_tmin = range.min;
+    probe->c.shard_tmax = range.max;
+    int code = range.min <= range.max ? source->open(source, &probe->run, err) : TSM_OK;
+    for (size_t i = 0; i < r->plan->nunits && !code; i++) {
+        const struct tsm_unit *all = &r->plan->units[i];
+        if (!r->c->subqueries[all->source])
+            continue;
+        const struct tsm_run *b = r->inner[all->source];
+        struct probe below;
+        code = probe_open(&below, b, source, err);
+        struct tsm_unit u = {.source = all->source, .tags = all->tags, .ntags = all->ntags};
+        u.fields = tsm_arena_calloc(&p->arena, b->shape->ncolumns * sizeof *u.fields);
+        for (size_t f = 0; f < all->nfields && !code; f++)
+            if (reads_range(b, r->c->stmt->sources[u.source].alias, all->fields[f].name, &below))
+                u.fields[u.nfields++] = all->fields[f];
+        TSM_GROW(p->units, p->nunits + 1, p->capunits);
+        p->units[p->nunits++] = u;
+        probe_release(&below);
+    }
+    return code;
+}
+
+/* in_range: the plan of r's probe. */
 static struct tsm_range_type choose(const struct tsm_run *r, struct tsm_plan *in_range,
                                     struct tsm_str name)
 {
@@ -115,14 +188,13 @@ static struct tsm_range_type choose(const struct tsm_run *r, struct tsm_plan *in
     for (size_t i = 0; i < in_range->nunits; i++)
         t.mixed |= tsm_unit_field_find(&in_range->units[i], name) &&
                    tsm_unit_type(&in_range->units[i], name) != t.type;
-    for (size_t i = 0; i < p->nunits; i++)
-        if (r->inner[p->units[i].source]) /* a subquery has chosen its own types */
-            t.type = winner(t.type, tsm_unit_type(&p->units[i], name));
     if (t.type == TSM_DATA_UNKNOWN)
         t.type = newest_type(p, name);
     /* An earlier float keeps its fraction, even if the range has integers. */
     if (tsm_data_type_is_number(t.type) && !needs_bits(r, name))
         t.type = winner(t.type, t.widest);
+    if (r->subqueries) /* their columns are read in one type only */
+        t.widest = t.type;
     return t;
 }
 
@@ -135,8 +207,7 @@ int tsm_range_types_choose(struct tsm_run *r, const struct tsm_select_source *so
         p->range_types = original->plan->range_types;
         p->nrange_types = original->plan->nrange_types;
     }
-    /* The units of measurements come before those of subqueries. */
-    if (original || !r->c->strict || p->nunits < 2 || r->inner[p->units->source])
+    if (original || !r->c->strict || p->nunits < 2)
         return TSM_OK;
     struct tsm_period range = tsm_range_asked(r);
     if (range.min == r->c->shard_tmin && range.max == r->c->shard_tmax)
@@ -146,19 +217,13 @@ int tsm_range_types_choose(struct tsm_run *r, const struct tsm_select_source *so
     if (!n)
         return TSM_OK;
 
-    struct tsm_compiled c = *r->c;
-    struct tsm_plan in_range = {0};
-    struct tsm_run probe = {
-        .q = r->q, .c = &c, .plan = &in_range, .shape = r->shape, .nsources = r->nsources};
-    c.shard_tmin = range.min;
-    c.shard_tmax = range.max;
-    int code = range.min <= range.max ? source->open(source, &probe, err) : TSM_OK;
+    struct probe in_range;
+    int code = probe_open(&in_range, r, source, err);
     struct tsm_range_type *types = tsm_arena_alloc(&p->arena, n * sizeof *types);
     for (size_t i = 0; i < n; i++)
-        types[i] = choose(r, &in_range, names[i]);
+        types[i] = choose(r, &in_range.plan, names[i]);
     p->range_types = types;
     p->nrange_types = n;
-    tsm_plan_release(&in_range);
-    tsm_arena_release(&probe.arena);
+    probe_release(&in_range);
     return code;
 }
