@@ -248,6 +248,7 @@ def main():
     run([generate, "--devices", str(DEVICES), "--rows", str(ROWS), "--order", "time"], out_path=path)
     run([generate, "--devices", str(DEVICES), "--rows", str(max(1, ROWS // 5)), "--order", "time", "--seed", "7"], out_path=fresh_path)
     run(["sed", "-i", "s/^devices,/fresh,/", fresh_path])
+    os.sync()  # or the first server's fsync may wait while these files are written back
     directories = {name: fresh(name + "-http") for name in ("tsmkit", "influxd", "VictoriaMetrics")}
     try:
         measure_ingest(results, path, directories)
