@@ -85,11 +85,13 @@ check_types() {
     days "SELECT increase(n) FROM d WHERE $DAILY" '' 2.5 ''
     days "SELECT increase(n::integer) FROM d WHERE $DAILY" '' 3 ''
     days "SELECT last(state::float) FROM d WHERE $DAILY fill(carry)" 1 1 1
+    days "SELECT last(room::field) FROM d WHERE $DAILY fill(carry)" hall hall hall
     days "SELECT last(state) FROM d WHERE $DAILY fill(carry) shift(2w)" 1 1 1
     check_old_source
 }
 
 # Only a shard before the range has e's `state` and `up`, so their types do not hide those of d.
+# An old field keeps its type if the range has no other, or a subquery carries it into the range.
 check_old_source() {
     local e d
     for e in e '(SELECT * FROM e)' '(SELECT s AS state, up FROM (SELECT state AS s, up FROM e))' \
@@ -101,6 +103,12 @@ check_old_source() {
             run -0 ask "SELECT time_weighted_mean(up) FROM $e, $d WHERE $DAILY"
             [[ $output == *06,1\ *07,1* ]]
         done
+    done
+    for e in '(SELECT gone FROM d GROUP BY gone), (SELECT gone FROM d)' \
+        '(SELECT last(gone) AS gone FROM d GROUP BY time(1d) fill(carry)),
+            (SELECT state AS gone FROM d)'; do
+        run -0 ask "SELECT mean(gone) FROM $e WHERE $DAILY fill(carry)"
+        [[ $output == *05,7\ *06,7\ *07,7 ]]
     done
 }
 

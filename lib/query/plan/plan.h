@@ -50,7 +50,7 @@ struct tsm_unit_field {
 struct tsm_range_type {
     struct tsm_str name;       /* first */
     enum tsm_data_type type;   /* chosen by exec/meter/range_types.h */
-    enum tsm_data_type widest; /* over all shards, by influxd's rules; `type` over subqueries */
+    enum tsm_data_type widest; /* by influxd's rules, but booleans of subqueries stay booleans */
     bool mixed;                /* the range itself may have several types */
 };
 

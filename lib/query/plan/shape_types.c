@@ -43,6 +43,9 @@ void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
     case TSM_EXPR_VAR:
         if (e->u.var.type == TSM_DATA_UNKNOWN || e->u.var.type == TSM_DATA_ANY_FIELD) {
             enum tsm_data_type t = tsm_plan_type(k->p, e->u.var.name);
+            const struct tsm_range_type *range = tsm_plan_range_type(k->p, e->u.var.name);
+            if (range && t == TSM_DATA_TAG && e->u.var.type == TSM_DATA_ANY_FIELD)
+                t = range->widest; /* x::field means the field that x was before the range */
             if (t != TSM_DATA_TAG || e->u.var.type != TSM_DATA_ANY_FIELD)
                 e->u.var.type = t;
         }

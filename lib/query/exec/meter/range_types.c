@@ -147,6 +147,26 @@ static bool reads_range(const struct tsm_run *b, struct tsm_str alias, struct ts
     return below->found;
 }
 
+/* Adds the unit `all` of r to p, without the names that only r's looking back has brought. */
+static void add_subquery(struct tsm_plan *p, const struct tsm_run *r, const struct tsm_unit *all,
+                         struct probe *below)
+{
+    const struct tsm_run *b = r->inner[all->source];
+    bool whole = b->c->looks_back || b->c->longest_hold; /* it brings old values into the range */
+    struct tsm_str *tags = tsm_arena_calloc(&p->arena, (all->ntags + 1) * sizeof *tags);
+    struct tsm_unit u = {.source = all->source, .tags = tags};
+    u.fields = tsm_arena_calloc(&p->arena, (all->nfields + 1) * sizeof *u.fields);
+    for (size_t i = 0; i < all->nfields; i++)
+        if (whole ||
+            reads_range(b, r->c->stmt->sources[u.source].alias, all->fields[i].name, below))
+            u.fields[u.nfields++] = all->fields[i];
+    for (size_t i = 0; i < all->ntags; i++)
+        if (tsm_plan_type(&below->plan, all->tags[i]) == TSM_DATA_TAG)
+            tags[u.ntags++] = all->tags[i];
+    TSM_GROW(p->units, p->nunits + 1, p->capunits);
+    p->units[p->nunits++] = u;
+}
+
 /* The caller releases the probe, also after an error. */
 static int probe_open(struct probe *probe, const struct tsm_run *r,
                       const struct tsm_select_source *source, struct tsm_err *err)
@@ -163,16 +183,10 @@ static int probe_open(struct probe *probe, const struct tsm_run *r,
         const struct tsm_unit *all = &r->plan->units[i];
         if (!r->c->subqueries[all->source])
             continue;
-        const struct tsm_run *b = r->inner[all->source];
         struct probe below;
-        code = probe_open(&below, b, source, err);
-        struct tsm_unit u = {.source = all->source, .tags = all->tags, .ntags = all->ntags};
-        u.fields = tsm_arena_calloc(&p->arena, b->shape->ncolumns * sizeof *u.fields);
-        for (size_t f = 0; f < all->nfields && !code; f++)
-            if (reads_range(b, r->c->stmt->sources[u.source].alias, all->fields[f].name, &below))
-                u.fields[u.nfields++] = all->fields[f];
-        TSM_GROW(p->units, p->nunits + 1, p->capunits);
-        p->units[p->nunits++] = u;
+        code = probe_open(&below, r->inner[all->source], source, err);
+        if (!code)
+            add_subquery(p, r, all, &below);
         probe_release(&below);
     }
     return code;
@@ -193,7 +207,7 @@ static struct tsm_range_type choose(const struct tsm_run *r, struct tsm_plan *in
     /* An earlier float keeps its fraction, even if the range has integers. */
     if (tsm_data_type_is_number(t.type) && !needs_bits(r, name))
         t.type = winner(t.type, t.widest);
-    if (r->subqueries) /* their columns are read in one type only */
+    if (r->subqueries && t.type == TSM_DATA_BOOLEAN) /* their columns are read in one type only */
         t.widest = t.type;
     return t;
 }
