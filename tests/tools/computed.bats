@@ -225,3 +225,18 @@ SELECT sum(a * (h::tag = 'p')) FROM (SELECT a FROM m) GROUP BY h # GROUP BY of t
 SELECT sum(a * (h = 'p')) FROM (SELECT a FROM m) # GROUP BY of the subquery
 END
 }
+
+@test "a subquery's tag is never read as a number" {
+    printf '%s\n' 'g,x=k t=2 2024-02-06' 'i x=3i 2024-02-06' | put
+    local type tagged='(SELECT t FROM g GROUP BY x)'
+    for type in float integer boolean; do
+        gives "SELECT x::$type, t FROM $tagged" 2024-02-06,k,2
+        gives "SELECT last(x::$type) FROM $tagged" 2024-02-06,k
+        gives "SELECT * FROM (SELECT max(x::$type) FROM $tagged)" ''
+        refuses <<<"SELECT sum(x::$type) FROM $tagged # unsupported sum"
+    done
+    gives "SELECT count(x) FROM i, $tagged" 'g,1970-01-01,1 i,1970-01-01,1'
+    gives "SELECT sum(x) FROM i, $tagged" i,1970-01-01,3
+    gives "SELECT sum(x * 2) FROM i, $tagged" i,1970-01-01,6
+    gives "SELECT distinct(x) FROM i, $tagged" i,1970-01-01,3
+}

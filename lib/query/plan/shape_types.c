@@ -24,6 +24,18 @@ static void widen_argument(const struct tsm_shaper *k, struct tsm_expr *e)
         e->u.var.type = t->widest;
 }
 
+/* Whether all sources are subqueries that group by the name, and have no such column. */
+static bool is_grouped_below(const struct tsm_shaper *k, struct tsm_str name)
+{
+    for (size_t i = 0; i < k->p->nunits; i++) {
+        const struct tsm_unit *u = &k->p->units[i];
+        if (!k->c->subqueries[u->source] || tsm_unit_field_find(u, name) ||
+            tsm_unit_type(u, name) != TSM_DATA_TAG)
+            return false;
+    }
+    return k->p->nunits > 0;
+}
+
 void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
 {
     switch (e->kind) {
@@ -48,6 +60,9 @@ void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
                 t = range->widest; /* x::field means the field that x was before the range */
             if (t != TSM_DATA_TAG || e->u.var.type != TSM_DATA_ANY_FIELD)
                 e->u.var.type = t;
+        } else if (!k->inner && tsm_shape_is_field(e->u.var.type) &&
+                   is_grouped_below(k, e->u.var.name)) {
+            e->u.var.type = TSM_DATA_STRING; /* influxd ignores the cast */
         }
         break;
     default:

@@ -86,6 +86,17 @@ static void add_input(struct reader *r, size_t column, size_t tag, enum tsm_type
     r->inputs[r->ninputs++] = (struct input){.column = column, .tag = tag, .type = type};
 }
 
+/* Whether nothing but count() reads this field of the plan, so that its values do not matter. */
+static bool is_only_counted(const struct tsm_shape *s, size_t field)
+{
+    for (size_t i = 0; i < s->ncalls; i++) {
+        const struct tsm_call *call = &s->calls[i];
+        if (call->index == field && (call->fn != TSM_FN_COUNT || call->count_distinct))
+            return false;
+    }
+    return s->ncalls && !s->naux;
+}
+
 /* Adds a field or tag of the select list. It is a column, or else a tag that the subquery groups
  * by. */
 static void add_read(struct reader *r, struct tsm_str name, enum tsm_type type)
@@ -104,7 +115,9 @@ static void add_read(struct reader *r, struct tsm_str name, enum tsm_type type)
         add_input(r, column, SIZE_MAX, type);
         return;
     }
-    bool own = tsm_names_find(b->own, b->nown, name) != SIZE_MAX;
+    /* A tag has no value as a number or a boolean, but influxd counts it. */
+    bool own = (type == TSM_STRING || is_only_counted(r->reads->shape, r->ninputs)) &&
+               tsm_names_find(b->own, b->nown, name) != SIZE_MAX;
     add_input(r, SIZE_MAX, own ? tsm_names_find(b->series.dims, b->series.ndims, name) : SIZE_MAX,
               own ? TSM_STRING : type);
 }
