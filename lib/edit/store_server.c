@@ -31,6 +31,13 @@ static int note_incomplete(void *first, const char *message, struct tsm_err *err
     return TSM_OK;
 }
 
+/* A proxy reports a group that is away as a statement's error, which has a text but no code. */
+static bool lacks_group(const char *message)
+{
+    const char *group = strstr(message, "group ");
+    return group && (strstr(group, " does not answer") || strstr(group, " yet: try again"));
+}
+
 static int ask(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm_err *err)
 {
     const struct server *s = ctx;
@@ -41,7 +48,11 @@ static int ask(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm
                                        .rows = true,
                                        .strong = true};
     int rc = tsm_remote_query_run(s->client, &q, sink, NULL, err);
-    return rc == TSM_OK && lack.code ? tsm_err_set(err, lack.code, "%s", lack.msg) : rc;
+    if (rc == TSM_OK && lack.code)
+        rc = tsm_err_set(err, lack.code, "%s", lack.msg);
+    if (rc != TSM_OK && err && lacks_group(err->msg))
+        rc = err->code = TSM_EBUSY;
+    return rc;
 }
 
 /* A watch without measurements only tidies up, so nobody waits long for it. */

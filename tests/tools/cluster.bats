@@ -93,6 +93,8 @@ place() {
     wait "${pids[1]}" || true
     [[ $(ask 2 "SELECT v FROM a") == *'1]'* ]]
     [[ $(ask 2 "SELECT v FROM b") == *"group $(group_of 1) does not answer"* ]]
+    run -75 tsm-edit -H "$(url 2)" -b x -n rename-field b v w
+    [[ $output == *"group $(group_of 1) does not answer"* ]]
     [ "$(write $'a v=4 4\nb,t=x v=4 4')" = 504 ] # a part of it is stored
     grep -E 'send it again: (no points were stored|points may be missing) of b: ' answer
     [ "$(write 'a v=2 2')" = 204 ]
