@@ -162,7 +162,7 @@ static int fetch(int from)
     struct tsm_buf bytes = {0};
     OK(make_catalog(NULL, &meta, NULL));
     tsm_meta_encode(&meta, &bytes);
-    copy = (struct tsm_snapshot){.meta = tsm_buf_view(&bytes)};
+    copy = (struct tsm_snapshot){.index = (uint64_t)from, .meta = tsm_buf_view(&bytes)};
     sender = from;
     files_sent = 0;
     for (unsigned i = 0; *FILES[from][i]; i++) {
@@ -230,6 +230,7 @@ static void finish(int from)
     OK(fetch(from));
     OK(tsm_install_run(&fs, "/d", engine, TSM_STR(""), NULL));
     check_files_are(from);
+    assert_int_equal(tsm_install_index(&fs, "/d"), from);
     end();
 }
 
@@ -288,6 +289,8 @@ static bool interrupt(int from, bool cut, long at)
     tsm_engine_close(engine);
     power_disk_cut(disk, (uint64_t)at);
     check_no_shard_is_lost();
+    if (from == SECOND) /* the files of the first transfer may be in use, and ahead of the log */
+        assert_in_range(tsm_install_index(&fs, "/d"), FIRST, SECOND);
     open_engine();
     finish(at % 2 ? FIRST : SECOND);
     return came;

@@ -1,5 +1,7 @@
 /* cluster/transfer/incoming.c: the folder with what comes from another member
  * (cluster/transfer/install.h). */
+#include <errno.h>
+
 #include "base/alloc.h"
 #include "cluster/transfer/install.h"
 #include "store/disk/data_dir.h"
@@ -14,10 +16,10 @@ char *tsm_incoming_path(const char *dir, const char *name)
     return tsm_buf_detach(&b, NULL);
 }
 
-int tsm_incoming_list(const struct tsm_fs *fs, const char *dir, struct tsm_buf *bytes,
-                      struct tsm_snapshot *s, struct tsm_err *err)
+int tsm_incoming_list(const struct tsm_fs *fs, const char *dir, const char *name,
+                      struct tsm_buf *bytes, struct tsm_snapshot *s, struct tsm_err *err)
 {
-    char *path = tsm_incoming_path(dir, "list");
+    char *path = tsm_incoming_path(dir, name);
     *s = (struct tsm_snapshot){0};
     int rc = tsm_fs_read_file(fs, path, TSM_INCOMING_LIST_MOST, bytes, err);
     if (rc == TSM_OK)
@@ -26,14 +28,30 @@ int tsm_incoming_list(const struct tsm_fs *fs, const char *dir, struct tsm_buf *
     return rc;
 }
 
-uint64_t tsm_install_index(const struct tsm_fs *fs, const char *dir)
+int tsm_incoming_retire_list(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    char *list = tsm_incoming_path(dir, "list"), *to = tsm_incoming_path(dir, "previous");
+    int e = fs->rename(fs->ctx, list, to);
+    int rc = e < 0 && e != -ENOENT ? tsm_err_sys(err, -e, "rename %s", list) : TSM_OK;
+    tsm_free(to);
+    tsm_free(list);
+    return rc;
+}
+
+static uint64_t read_index(const struct tsm_fs *fs, const char *dir, const char *name)
 {
     struct tsm_buf bytes = {0};
     struct tsm_snapshot s;
-    uint64_t index = tsm_incoming_list(fs, dir, &bytes, &s, NULL) == TSM_OK ? s.index : 0;
+    uint64_t index = tsm_incoming_list(fs, dir, name, &bytes, &s, NULL) == TSM_OK ? s.index : 0;
     tsm_snapshot_release(&s);
     tsm_buf_release(&bytes);
     return index;
+}
+
+uint64_t tsm_install_index(const struct tsm_fs *fs, const char *dir)
+{
+    uint64_t index = read_index(fs, dir, "list");
+    return index ? index : read_index(fs, dir, "previous");
 }
 
 int tsm_install_find_marker(const struct tsm_fs *fs, const char *dir, bool *mixed,

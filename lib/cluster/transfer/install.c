@@ -183,7 +183,8 @@ static void remove_others(const struct tsm_fs *fs, const char *dir, char **wante
     if (tsm_fs_list(fs, folder, &names, NULL) == TSM_OK)
         for (size_t i = 0; i < names.n; i++) {
             char *path = tsm_path_join(folder, names.names[i]);
-            if (!n || !bsearch(&path, wanted, n, sizeof *wanted, compare_names))
+            if (strcmp(names.names[i], "previous") != 0 &&
+                (!n || !bsearch(&path, wanted, n, sizeof *wanted, compare_names)))
                 tsm_fs_remove(fs, path, NULL);
             tsm_free(path);
         }
@@ -440,7 +441,7 @@ int tsm_install_fetch(const struct tsm_fs *fs, const char *dir, struct tsm_raft_
     uint64_t number = 0;
     int rc = tsm_fs_make_dirs(fs, folder, err);
     if (rc == TSM_OK)
-        rc = tsm_fs_remove(fs, list, err);
+        rc = tsm_incoming_retire_list(fs, dir, err);
     if (rc == TSM_OK)
         rc = tsm_raft_ask(raft, first ? TSM_STR("first copy") : TSM_STR("copy"), take_bytes, &copy,
                           err);
@@ -573,7 +574,7 @@ int tsm_install_run(const struct tsm_fs *fs, const char *dir, struct tsm_engine 
 {
     struct tsm_buf bytes = {0};
     struct tsm_snapshot s;
-    int rc = tsm_incoming_list(fs, dir, &bytes, &s, err);
+    int rc = tsm_incoming_list(fs, dir, "list", &bytes, &s, err);
     if (rc == TSM_OK)
         rc = remove_data(fs, dir, e, err);
     if (rc == TSM_OK)

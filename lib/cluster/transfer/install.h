@@ -60,7 +60,10 @@ enum { TSM_INCOMING_LIST_MOST = 1 << 30 };
 /* DIR/raft/incoming/NAME, or the folder when name is empty; of tsm_alloc(). */
 char *tsm_incoming_path(const char *dir, const char *name);
 /* Texts of s borrow from bytes. The caller releases both, also after an error. */
-int tsm_incoming_list(const struct tsm_fs *fs, const char *dir, struct tsm_buf *bytes,
-                      struct tsm_snapshot *s, struct tsm_err *err);
+int tsm_incoming_list(const struct tsm_fs *fs, const char *dir, const char *name,
+                      struct tsm_buf *bytes, struct tsm_snapshot *s, struct tsm_err *err);
+/* Renames `list` to `previous` before a new fetch. That fetch may fail, and tsm_install_index()
+ * must then still know the index of the installed files. */
+int tsm_incoming_retire_list(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 
 #endif
