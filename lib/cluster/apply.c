@@ -495,6 +495,13 @@ static void answer_late(struct tsm_data_node *n, struct tsm_raft_committed *c, s
     own->done(own, TSM_EUNKNOWN, UNKNOWN);
 }
 
+/* Returns true if the files may already hold the effect of an entry: from before this start, or
+ * because they were fetched from a member that had applied it. */
+static bool is_replayed(struct tsm_data_node *n, uint64_t index)
+{
+    return !n->first_new || index < n->first_new || index <= atomic_load(&n->complete_from);
+}
+
 void tsm_node_apply(struct tsm_data_node *n, const struct tsm_raft_committed *committed)
 {
     struct tsm_raft_committed c = *committed;
@@ -503,8 +510,7 @@ void tsm_node_apply(struct tsm_data_node *n, const struct tsm_raft_committed *co
     bool later = false;
     int rc = tsm_node_failure(n, &err);
     atomic_store_explicit(&n->index, c.index, memory_order_release);
-    if (n->first_new && c.index >= n->first_new)
-        tsm_engine_end_replay(n->engine);
+    tsm_engine_set_replaying(n->engine, is_replayed(n, c.index));
     if (rc == TSM_OK) {
         while (!is_refusal(rc = apply_tapped(n, &c, &later, &err)) && tsm_node_retry(n, rc, &err)) {
             answer_late(n, &c, &copy);

@@ -168,6 +168,24 @@ put_back() {
     run -1 grep 'unknown to meta.db' log0
 }
 
+@test "a new member keeps the fetched shards that are newer than the snapshot" {
+    start 0
+    ready 0
+    ingest x 1
+    stop 0
+    mkdir -p node0/raft/checkpoint.tmp/blocked # Flushes go on, but the snapshot stays.
+    start 0 --flush-interval 1s
+    wait_until answers 0
+    wait_until write_point 0 1000000000000000
+    wait_until compgen -G 'node0/data/x/autogen/2/*.tsm'
+    start 1 --join "$(raft 0)"
+    wait_until grep 'has the files of another member' log1
+    rm -r node0/raft/checkpoint.tmp
+    ready 1
+    [[ $(ask_all 1 'SELECT count(value) FROM x..m') == *',2]]'* ]]
+    [ ! -e node1/raft/found ]
+}
+
 @test "folders that are replaced after a kill are refused, and both ways on work" {
     serve
     ingest x 1

@@ -122,8 +122,9 @@ void tsm_engine_keep_old_types(struct tsm_engine *e, bool keep);
 /* While this is set, a point whose type depends on a failing delete stops its shard, and the write
  * goes on. No later mark counts as flushed, so the caller's log keeps the points. Any thread. */
 void tsm_engine_set_starting(struct tsm_engine *e, bool starting);
-/* Declares that the following writes are new, so the shards that they create have no files yet. */
-void tsm_engine_end_replay(struct tsm_engine *e);
+/* While this is set, as it is at first, the files may be newer than the writes that follow. So a
+ * shard that such a write creates may have files already. */
+void tsm_engine_set_replaying(struct tsm_engine *e, bool replaying);
 /* From now on these write limits hold instead of those of the policies. NULL: those hold again. */
 void tsm_engine_override_limits(struct tsm_engine *e, const struct tsm_write_limits *limits);
 

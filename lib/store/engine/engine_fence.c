@@ -157,9 +157,9 @@ void tsm_engine_set_starting(struct tsm_engine *e, bool starting)
     atomic_store(&e->starting, starting);
 }
 
-void tsm_engine_end_replay(struct tsm_engine *e)
+void tsm_engine_set_replaying(struct tsm_engine *e, bool replaying)
 {
-    atomic_store(&e->started, true);
+    atomic_store(&e->replayed, !replaying);
 }
 
 void tsm_engine_keep_old_types(struct tsm_engine *e, bool keep)

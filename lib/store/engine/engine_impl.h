@@ -135,7 +135,7 @@ struct tsm_engine {
     bool read;            /* others read from this engine (tsm_engine_read_shard()) */
     bool daemon;          /* and its caller keeps the log, so it cannot refuse what it is given */
     atomic_bool starting; /* tsm_engine_set_starting() */
-    atomic_bool started;  /* True once a daemon has replayed its log; never in a repair. */
+    atomic_bool replayed; /* the opposite of tsm_engine_set_replaying() */
     bool old_types;       /* tsm_engine_keep_old_types() */
     bool overlap;         /* tsm_engine_allow_overlap() */
     bool overrides;       /* the limits of the policies, by these: */

@@ -91,9 +91,10 @@ int tsm_engine_prepare_new_shard(struct tsm_engine *e, const struct tsm_engine_p
         rc = tsm_err_set(err, TSM_EIO, "put back the newer meta.db, or move away %s, %s and %s",
                          paths[DATA], paths[WAL], paths[JOURNAL]);
     /* A replay creates shards a second time, and then meets their own files. The catalog had
-     * their ids, unless an interrupted start has rolled it back. So at a start the files decide. */
+     * their ids, unless an interrupted start has rolled it back or the files came from another
+     * member. So in a replay the files decide. */
     if (e->daemon && e->meta.max_shard_id >= e->max_shard_id_seen && is_occupied(e, p, &a, paths) &&
-        (atomic_load(&e->started) || is_foreign(e->fs, paths, start, end)))
+        (atomic_load(&e->replayed) || is_foreign(e->fs, paths, start, end)))
         for (int i = 0; i < PARTS && rc == TSM_OK; i++)
             rc = tsm_fs_exists(e->fs, paths[i]) ? set_aside(e, paths[i], tops[i], &a, err) : TSM_OK;
     tsm_arena_release(&a);
