@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "power_fs.h"
 #include "store/disk/shard_files.h"
 #include "store/inventory/listing.h"
 #include "store/read/shard.h"
@@ -151,9 +152,47 @@ static void test_two_spellings_cause_no_reopening(void **state)
     tsm_shard_files_release(&files);
 }
 
+#define OK(call) assert_int_equal(call, TSM_OK)
+#define STEM "/d/" SHARD "/000000001-000000001"
+
+static void add_file(const struct tsm_fs *fs, enum tsm_inventory_verb verb, const char *path,
+                     const char *content)
+{
+    struct tsm_inventory_edit e = {
+        .fs = fs, .reason = "test", .verb = verb, .paths = &path, .n = 1};
+    OK(tsm_inventory_announce(&e, NULL));
+    OK(tsm_inventory_record(&e, tsm_fs_write_file(fs, path, tsm_str_of(content), NULL), NULL));
+}
+
+static void test_a_reused_name_is_no_damage_after_a_power_cut(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 50; seed++) {
+        struct power_disk *disk = power_disk_new();
+        const struct tsm_fs *fs = power_disk_fs(disk);
+        struct tsm_inventory v;
+        OK(tsm_fs_make_dirs(fs, "/d/meta", NULL));
+        OK(tsm_fs_make_dirs(fs, "/d/" SHARD, NULL));
+        add_file(fs, TSM_INVENTORY_FLUSH, STEM ".tsm", "old");
+        if (seed % 2)
+            add_file(fs, TSM_INVENTORY_WRITE, STEM ".tombstone", "deletes");
+        OK(tsm_inventory_remove_file(fs, "test", STEM ".tsm", NULL));
+        OK(tsm_fs_remove(fs, STEM ".tombstone", NULL));
+        add_file(fs, TSM_INVENTORY_FLUSH, STEM ".tsm", "newer");
+        power_disk_cut(disk, seed);
+        OK(tsm_inventory_recover(fs, "/d/" SHARD, "test", NULL, NULL, NULL));
+        OK(tsm_inventory_check(fs, "/d/" SHARD, &v, NULL));
+        assert_int_equal(v.damaged, 0);
+        assert_int_equal(v.n, 1);
+        tsm_inventory_release(&v);
+        power_disk_free(disk);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_reused_name_is_no_damage_after_a_power_cut),
         cmocka_unit_test_setup_teardown(test_two_spellings_cause_no_reopening, make_temp,
                                         remove_temp),
         cmocka_unit_test_setup_teardown(test_order_and_leftovers, make_temp, remove_temp),

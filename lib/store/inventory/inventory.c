@@ -21,6 +21,7 @@ void tsm_inventory_release(struct tsm_inventory *v)
     tsm_free(v->pending);
     tsm_free(v->missed);
     tsm_free(v->vanished.names);
+    tsm_free(v->dropped.names);
     tsm_free(v->unlisted.names);
     tsm_buf_release(&v->adoption);
     tsm_arena_release(&v->arena);
@@ -226,6 +227,7 @@ static void apply_to_file(struct tsm_inventory *v, struct tsm_str verb, struct t
         list_file(v, &f);
     } else if (is(verb, "drop")) {
         unlist_file(v, f.name);
+        tsm_name_list_add(&v->dropped, f.name);
     } else if (is(verb, "cancel")) {
         end_pending(v, f.name);
     } else if (is(verb, "damaged") || is(verb, "intact")) {

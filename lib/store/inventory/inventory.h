@@ -87,6 +87,7 @@ struct tsm_inventory {
     struct tsm_missed_delete *missed;
     size_t nmissed, capmissed;
     struct tsm_name_list vanished; /* files that another program removed, not yet logged */
+    struct tsm_name_list dropped;  /* files whose removal the journal records */
     /* These are the hashes of the files that reveal other programs' work; 0 for an absent file. */
     uint64_t traces[TSM_TRACES];
     size_t bytes;  /* the size of the journal */

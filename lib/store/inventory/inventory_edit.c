@@ -89,6 +89,18 @@ static const char *companion(struct tsm_inventory_edit *e, const char *name)
                : tsm_inventory_sibling(&e->inventory, name, ".tombstone");
 }
 
+/* A removal is recorded without an fsync. If a power cut took that record, a new file of the same
+ * name would count as the old one, with another content and without its tombstones. */
+static bool reuses_name(const struct tsm_inventory_edit *e)
+{
+    const struct tsm_name_list *dropped = &e->inventory.dropped;
+    for (size_t i = 0; i < e->n; i++)
+        for (size_t k = 0; k < dropped->n; k++)
+            if (tsm_inventory_are_siblings(name_of(e->paths[i]), dropped->names[k]))
+                return true;
+    return false;
+}
+
 int tsm_inventory_announce(struct tsm_inventory_edit *e, struct tsm_err *err)
 {
     struct tsm_inventory *v = &e->inventory;
@@ -114,7 +126,7 @@ int tsm_inventory_announce(struct tsm_inventory_edit *e, struct tsm_err *err)
         tsm_buf_puts(&items, " lossy:1");
     /* A flushed file is adopted if a power cut takes its lines, but not on a member with peers,
      * which a daemon may become at any moment. */
-    bool durable = e->verb != TSM_INVENTORY_FLUSH ||
+    bool durable = e->verb != TSM_INVENTORY_FLUSH || reuses_name(e) ||
                    tsm_fs_exists(e->fs, tsm_arena_printf(&v->arena, "%s/raft", v->dir));
     if (rc == TSM_OK)
         rc = tsm_inventory_append(v, e->reason, tsm_buf_view(&items), durable, err);
