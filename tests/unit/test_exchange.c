@@ -1,5 +1,7 @@
 /* tests/unit/test_exchange.c: the files of a shard are exchanged for others as a whole, wherever it
  * is interrupted. */
+#include <pthread.h>
+#include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,6 +15,7 @@
 #include "faulty_fs.h"
 #include "power_fs.h"
 #include "store/disk/data_dir.h"
+#include "store/inventory/listing.h"
 #include "temp_dir.h"
 #include "digests.h"
 #include "base/banned.h"
@@ -247,6 +250,104 @@ static void content_with_another_digest_is_refused(void **state)
     tsm_buf_release(&found);
 }
 
+static struct {
+    pthread_t thread;
+    sem_t paused, resume;
+    bool resumed;
+    int rc, listings;
+} member;
+
+/* Pauses when the old files are gone, and no new one is placed yet. */
+static int link_after_pause(void *ctx, const char *from, const char *to)
+{
+    if (strstr(to, "/7/1-1.tsm")) {
+        sem_post(&member.paused);
+        sem_wait(&member.resume);
+    }
+    return tsm_fs_posix.link(ctx, from, to);
+}
+
+static void *run_member(void *x)
+{
+    member.rc = tsm_exchange_run(x, NULL);
+    sem_post(&member.paused); /* An early failure must not hang the test. */
+    return NULL;
+}
+
+static void finish_member(void)
+{
+    if (member.resumed)
+        return;
+    member.resumed = true;
+    sem_post(&member.resume);
+    pthread_join(member.thread, NULL);
+}
+
+static int finish_if_awaited(void *ctx, int fd)
+{
+    int held = tsm_fs_posix.is_locked(ctx, fd);
+    if (held > 0)
+        finish_member();
+    return held;
+}
+
+static int list_and_finish(void *ctx, const char *path, int (*each)(void *, const char *),
+                           void *arg)
+{
+    int rc = tsm_fs_posix.list(ctx, path, each, arg);
+    if (++member.listings == 2) /* A folder is listed until two results agree. */
+        finish_member();
+    return rc;
+}
+
+static void read_during_exchange(const struct tsm_fs *reader)
+{
+    struct tsm_snapshot wanted = {0};
+    struct tsm_shard_listing l;
+    struct tsm_fs fs = tsm_fs_posix;
+    put("1-1.tsm", "new 1");
+    put("3-1.tsm", "new 3");
+    list(&wanted);
+    make_old();
+    struct tsm_exchange x = {.fs = &fs, .dir = temp_dir, .wanted = &wanted, .fetch = fetch};
+    assert_int_equal(tsm_fs_make_dirs(&fs, in_temp("meta"), NULL), TSM_OK);
+    assert_int_equal(tsm_exchange_gather(&x, NULL), TSM_OK);
+    assert_int_equal(tsm_inventory_set_replicated(&fs, temp_dir, true, NULL), TSM_OK);
+    fs.link = link_after_pause;
+    member.resumed = false;
+    sem_init(&member.paused, 0, 0);
+    sem_init(&member.resume, 0, 0);
+    assert_int_equal(pthread_create(&member.thread, NULL, run_member, &x), 0);
+    sem_wait(&member.paused);
+    int rc = tsm_inventory_list(reader, in_temp("data/db/rp/7"), TSM_LIST_VERDICT, &l, NULL);
+    finish_member();
+    sem_destroy(&member.paused);
+    sem_destroy(&member.resume);
+    assert_int_equal(member.rc, TSM_OK);
+    assert_int_equal(rc, TSM_OK);
+    if (l.verdict.lack)
+        fail_msg("%s", l.verdict.lack);
+    assert_int_equal(l.n, 2);
+    tsm_shard_listing_release(&l);
+    tsm_snapshot_release(&wanted);
+}
+
+static void a_reader_waits_for_the_exchange(void **state)
+{
+    (void)state;
+    struct tsm_fs reader = tsm_fs_posix;
+    reader.is_locked = finish_if_awaited;
+    read_during_exchange(&reader);
+}
+
+static void a_partial_listing_is_repeated(void **state)
+{
+    (void)state;
+    struct tsm_fs reader = tsm_fs_posix;
+    reader.list = list_and_finish;
+    read_during_exchange(&reader);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -254,6 +355,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(all_or_nothing_without_hard_links, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(the_next_try_succeeds_wherever_one_fails, make_temp,
                                         remove_temp),
+        cmocka_unit_test_setup_teardown(a_reader_waits_for_the_exchange, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(a_partial_listing_is_repeated, make_temp, remove_temp),
         cmocka_unit_test(a_kept_file_survives_every_cut_of_power),
         cmocka_unit_test_setup_teardown(content_with_another_digest_is_refused, make_temp,
                                         remove_temp),

@@ -235,13 +235,19 @@ int tsm_exchange_list(const struct tsm_fs *fs, const char *folder,
     return rc;
 }
 
-/* May be done again and again. */
+/* May be done again and again. The shard is incomplete meanwhile, so readers wait for the lock on
+ * the list (store/inventory/listing.c). */
 static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_snapshot_shard *s,
                    struct tsm_err *err)
 {
     struct tsm_snapshot old = {0};
-    char *shard = tsm_path_shard(dir, s->db, s->rp, s->shard);
-    int rc = tsm_data_make_shard(fs, shard, err);
+    char *shard = tsm_path_shard(dir, s->db, s->rp, s->shard), *list = list_of(dir);
+    struct tsm_lock lock;
+    int rc = tsm_lock_open(fs, list, &lock, err);
+    if (rc == TSM_OK)
+        rc = tsm_lock_acquire(&lock, err);
+    if (rc == TSM_OK)
+        rc = tsm_data_make_shard(fs, shard, err);
     if (rc == TSM_OK)
         rc = tsm_exchange_list(fs, shard, s, err);
     if (rc == TSM_OK)
@@ -260,6 +266,8 @@ static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_sn
         rc = tsm_fs_sync_dir(fs, shard, err);
     if (rc == TSM_OK)
         rc = tsm_evict_note(fs, shard, err);
+    tsm_lock_release(&lock);
+    tsm_free(list);
     tsm_snapshot_release(&old);
     tsm_free(shard);
     return rc;

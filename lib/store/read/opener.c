@@ -54,6 +54,13 @@ int tsm_opener_run(struct tsm_opener *o, const struct tsm_fs *fs, const char *di
         if (!vanished) {
             o->verdict = has_lost_tombstones(&l) ? tsm_inventory_verdict_of(fs, dir) : l.verdict;
             l.verdict.lack = NULL;
+            /* An exchange of the shard's files may have begun since the listing. */
+            vanished = o->verdict.lack && o->verdict.version > l.verdict.version;
+            if (vanished) {
+                (void)tsm_err_set(err, TSM_EIO, "%s", o->verdict.lack);
+                tsm_free(o->verdict.lack);
+                o->verdict.lack = NULL;
+            }
         }
         tsm_shard_listing_release(&l);
         if (!vanished)
