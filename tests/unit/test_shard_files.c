@@ -189,9 +189,31 @@ static void test_a_reused_name_is_no_damage_after_a_power_cut(void **state)
     }
 }
 
+static void test_an_interrupted_removal_keeps_the_name(void **state)
+{
+    (void)state;
+    struct power_disk *disk = power_disk_new();
+    const struct tsm_fs *fs = power_disk_fs(disk);
+    const char *path = STEM ".tsm";
+    struct tsm_shard_files files;
+    struct tsm_inventory_edit e = {
+        .fs = fs, .reason = "test", .verb = TSM_INVENTORY_REMOVE, .paths = &path, .n = 1};
+    OK(tsm_fs_make_dirs(fs, "/d/meta", NULL));
+    OK(tsm_fs_make_dirs(fs, "/d/" SHARD, NULL));
+    add_file(fs, TSM_INVENTORY_FLUSH, path, "old");
+    OK(tsm_inventory_announce(&e, NULL));
+    OK(tsm_fs_remove(fs, path, NULL));
+    OK(tsm_shard_files_open(fs, "/d/" SHARD, NULL, NULL, NULL, &files, &(struct tsm_err){0}));
+    assert_int_equal(files.next_ordered, 2);
+    tsm_shard_files_release(&files);
+    tsm_inventory_release(&e.inventory);
+    power_disk_free(disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_an_interrupted_removal_keeps_the_name),
         cmocka_unit_test(test_a_reused_name_is_no_damage_after_a_power_cut),
         cmocka_unit_test_setup_teardown(test_two_spellings_cause_no_reopening, make_temp,
                                         remove_temp),

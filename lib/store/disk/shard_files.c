@@ -116,13 +116,14 @@ static void drop_vanished(struct tsm_shard_files *s, const struct tsm_shard_list
     s->n = kept;
 }
 
-/* A missing file keeps its name, and may have the newest values of any key. */
+/* A file keeps its name while it is listed, even if it is gone. A missing file may have the newest
+ * values of any key. */
 static void heed_inventory(struct tsm_shard_files *s, const struct tsm_inventory *v)
 {
     for (size_t i = 0; i < v->n; i++) {
         const char *text = v->files[i].name;
         struct tsm_file_name name;
-        if (v->files[i].state == TSM_LISTED_INTACT || tsm_inventory_is_tombstone(text) ||
+        if (tsm_inventory_is_tombstone(text) ||
             !tsm_file_name_parse(tsm_str_of(text), strchr(text, '.'), &name))
             continue;
         take_generation(s, name.generation);
