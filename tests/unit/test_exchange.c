@@ -1,5 +1,6 @@
 /* tests/unit/test_exchange.c: the files of a shard are exchanged for others as a whole, wherever it
  * is interrupted. */
+#include <errno.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <setjmp.h>
@@ -253,7 +254,7 @@ static void content_with_another_digest_is_refused(void **state)
 static struct {
     pthread_t thread;
     sem_t paused, resume;
-    bool resumed;
+    bool resumed, removed_data;
     int rc, listings;
 } member;
 
@@ -265,6 +266,15 @@ static int link_after_pause(void *ctx, const char *from, const char *to)
         sem_wait(&member.resume);
     }
     return tsm_fs_posix.link(ctx, from, to);
+}
+
+/* A reader would see the deleted points of a data file that outlives its tombstones. */
+static int unlink_data_first(void *ctx, const char *path)
+{
+    if (strstr(path, "/7/2-1.tombstone") && !member.removed_data)
+        return -EIO;
+    member.removed_data |= strstr(path, "/7/2-1.tsm") != NULL;
+    return tsm_fs_posix.unlink(ctx, path);
 }
 
 static void *run_member(void *x)
@@ -314,7 +324,8 @@ static void read_during_exchange(const struct tsm_fs *reader)
     assert_int_equal(tsm_exchange_gather(&x, NULL), TSM_OK);
     assert_int_equal(tsm_inventory_set_replicated(&fs, temp_dir, true, NULL), TSM_OK);
     fs.link = link_after_pause;
-    member.resumed = false;
+    fs.unlink = unlink_data_first;
+    member.resumed = member.removed_data = false;
     sem_init(&member.paused, 0, 0);
     sem_init(&member.resume, 0, 0);
     assert_int_equal(pthread_create(&member.thread, NULL, run_member, &x), 0);

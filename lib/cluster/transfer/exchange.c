@@ -254,7 +254,8 @@ static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_sn
         rc = tsm_influx_index_reset(fs, shard, err);
     if (rc == TSM_OK)
         rc = tsm_snapshot_list_shard(fs, dir, s->db, s->rp, s->shard, &old, err);
-    for (size_t i = 0; rc == TSM_OK && old.n && i < old.shards[0].n; i++) {
+    /* Descending, so that no reader finds a data file without its tombstones. */
+    for (size_t i = old.n ? old.shards[0].n : 0; rc == TSM_OK && i-- > 0;) {
         char *path = path_in_shard(shard, old.shards[0].files[i].name);
         if (tsm_inventory_is_name(strrchr(path, '/') + 1))
             rc = tsm_fs_remove(fs, path, err);
