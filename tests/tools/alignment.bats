@@ -16,6 +16,7 @@ setup() {
 week() {
     rm -rf before data
     awk -v from="$monday" -v step="$1" -v format="m $2 %d%09d\n" -v jitter="${3:-0}" 'BEGIN {
+        srand(1)
         for (t = 0; t < 604800; t += step)
             printf format, rand(), rand() * 2, from + t, rand() * jitter}' >points
     tsm-ingest -q -d before -b db ${dense:+--dense all} points

@@ -337,6 +337,7 @@ killed() {
 # Two equal fields with irregular times, a constant, and many series that are mostly index.
 uneven() {
     awk 'BEGIN {
+        srand(1)
         for (i = 0; i < 20000; i++) {
             v = int(rand() * 100)
             printf "mains a=%d,b=%d %d%06d\n", v, v, i + 1, rand() * 999999
