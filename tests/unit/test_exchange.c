@@ -16,7 +16,7 @@
 #include "faulty_fs.h"
 #include "power_fs.h"
 #include "store/disk/data_dir.h"
-#include "store/inventory/listing.h"
+#include "store/read/opener.h"
 #include "temp_dir.h"
 #include "digests.h"
 #include "base/banned.h"
@@ -251,7 +251,11 @@ static void content_with_another_digest_is_refused(void **state)
     tsm_buf_release(&found);
 }
 
-static struct {
+static struct member {
+    struct tsm_fs fs, reader;
+    struct tsm_snapshot wanted;
+    struct tsm_exchange x;
+    char *folder;
     pthread_t thread;
     sem_t paused, resume;
     bool resumed, removed_data;
@@ -291,6 +295,7 @@ static void finish_member(void)
     member.resumed = true;
     sem_post(&member.resume);
     pthread_join(member.thread, NULL);
+    assert_int_equal(member.rc, TSM_OK);
 }
 
 static int finish_if_awaited(void *ctx, int fd)
@@ -301,63 +306,159 @@ static int finish_if_awaited(void *ctx, int fd)
     return held;
 }
 
-static int list_and_finish(void *ctx, const char *path, int (*each)(void *, const char *),
-                           void *arg)
+static void start_member(void)
 {
-    int rc = tsm_fs_posix.list(ctx, path, each, arg);
-    if (++member.listings == 2) /* A folder is listed until two results agree. */
-        finish_member();
-    return rc;
+    assert_int_equal(pthread_create(&member.thread, NULL, run_member, &member.x), 0);
+    sem_wait(&member.paused);
 }
 
-static void read_during_exchange(const struct tsm_fs *reader)
+/* The shard has the old files and their inventory. The member has gathered the new files. */
+static int prepare_member(void **state)
 {
-    struct tsm_snapshot wanted = {0};
-    struct tsm_shard_listing l;
-    struct tsm_fs fs = tsm_fs_posix;
+    struct tsm_snapshot own = {0};
+    assert_int_equal(make_temp(state), 0);
+    member = (struct member){.fs = tsm_fs_posix, .reader = tsm_fs_posix};
+    member.folder = tsm_strdup(in_temp("data/db/rp/7"));
     put("1-1.tsm", "new 1");
     put("3-1.tsm", "new 3");
-    list(&wanted);
+    list(&member.wanted);
     make_old();
-    struct tsm_exchange x = {.fs = &fs, .dir = temp_dir, .wanted = &wanted, .fetch = fetch};
-    assert_int_equal(tsm_fs_make_dirs(&fs, in_temp("meta"), NULL), TSM_OK);
-    assert_int_equal(tsm_exchange_gather(&x, NULL), TSM_OK);
-    assert_int_equal(tsm_inventory_set_replicated(&fs, temp_dir, true, NULL), TSM_OK);
-    fs.link = link_after_pause;
-    fs.unlink = unlink_data_first;
-    member.resumed = member.removed_data = false;
+    list(&own);
+    member.x = (struct tsm_exchange){
+        .fs = &member.fs, .dir = temp_dir, .wanted = &member.wanted, .fetch = fetch};
+    assert_int_equal(tsm_fs_make_dirs(&member.fs, in_temp("meta"), NULL), TSM_OK);
+    assert_int_equal(tsm_exchange_list(&member.fs, member.folder, own.shards, NULL), TSM_OK);
+    assert_int_equal(tsm_exchange_gather(&member.x, NULL), TSM_OK);
+    assert_int_equal(tsm_inventory_set_replicated(&member.fs, temp_dir, true, NULL), TSM_OK);
+    tsm_snapshot_release(&own);
+    member.fs.link = link_after_pause;
+    member.fs.unlink = unlink_data_first;
+    member.reader.is_locked = finish_if_awaited;
     sem_init(&member.paused, 0, 0);
     sem_init(&member.resume, 0, 0);
-    assert_int_equal(pthread_create(&member.thread, NULL, run_member, &x), 0);
-    sem_wait(&member.paused);
-    int rc = tsm_inventory_list(reader, in_temp("data/db/rp/7"), TSM_LIST_VERDICT, &l, NULL);
-    finish_member();
+    return 0;
+}
+
+static int remove_member(void **state)
+{
     sem_destroy(&member.paused);
     sem_destroy(&member.resume);
-    assert_int_equal(member.rc, TSM_OK);
+    tsm_snapshot_release(&member.wanted);
+    tsm_free(member.folder);
+    return remove_temp(state);
+}
+
+static void begin_reading(void *contents, size_t n)
+{
+    (void)n;
+    tsm_buf_reset(contents);
+}
+
+static int read_content(void *contents, const struct tsm_data_file *f, size_t at,
+                        struct tsm_err *err)
+{
+    (void)at;
+    return tsm_fs_read_file(&tsm_fs_posix, f->path, 100, contents, err);
+}
+
+static void expect_new_files(struct tsm_opener o)
+{
+    struct tsm_buf contents = {0};
+    struct tsm_err err;
+    o.begin = begin_reading;
+    o.ctx = &contents;
+    int rc = tsm_opener_run(&o, &member.reader, member.folder, &err);
+    finish_member();
     assert_int_equal(rc, TSM_OK);
-    if (l.verdict.lack)
-        fail_msg("%s", l.verdict.lack);
-    assert_int_equal(l.n, 2);
-    tsm_shard_listing_release(&l);
-    tsm_snapshot_release(&wanted);
+    assert_null(o.verdict.lack);
+    assert_string_equal(tsm_buf_cstr(&contents), "new 3new 1");
+    tsm_buf_release(&contents);
 }
 
 static void a_reader_waits_for_the_exchange(void **state)
 {
     (void)state;
-    struct tsm_fs reader = tsm_fs_posix;
-    reader.is_locked = finish_if_awaited;
-    read_during_exchange(&reader);
+    start_member();
+    expect_new_files((struct tsm_opener){.open = read_content});
+}
+
+/* This is the check before a member accepts a write. */
+static void a_verdict_waits_for_the_exchange(void **state)
+{
+    (void)state;
+    start_member();
+    char *lack = tsm_inventory_verdict_of(&member.reader, member.folder).lack;
+    finish_member();
+    assert_null(lack);
+}
+
+static void a_check_waits_for_the_exchange(void **state)
+{
+    (void)state;
+    struct tsm_inventory v;
+    start_member();
+    int rc = tsm_inventory_check(&member.reader, member.folder, &v, NULL);
+    finish_member();
+    assert_int_equal(rc, TSM_OK);
+    assert_int_equal(v.damaged, 0);
+    assert_non_null(tsm_inventory_find(&v, "3-1.tsm"));
+    tsm_inventory_release(&v);
+}
+
+static int list_during_exchange(void *ctx, const char *path, int (*each)(void *, const char *),
+                                void *arg)
+{
+    if (++member.listings == 1)
+        start_member();
+    int rc = tsm_fs_posix.list(ctx, path, each, arg);
+    if (member.listings == 2) /* A folder is listed until two results agree. */
+        finish_member();
+    return rc;
 }
 
 static void a_partial_listing_is_repeated(void **state)
 {
     (void)state;
-    struct tsm_fs reader = tsm_fs_posix;
-    reader.list = list_and_finish;
-    read_during_exchange(&reader);
+    member.reader.list = list_during_exchange;
+    expect_new_files((struct tsm_opener){.open = read_content});
 }
+
+static int read_and_exchange(void *contents, const struct tsm_data_file *f, size_t at,
+                             struct tsm_err *err)
+{
+    int rc = read_content(contents, f, at, err);
+    if (!member.resumed)
+        start_member();
+    finish_member();
+    return rc;
+}
+
+static void old_and_new_files_are_not_mixed(void **state)
+{
+    (void)state;
+    expect_new_files((struct tsm_opener){.open = read_and_exchange});
+}
+
+static void a_shard_removed_for_a_snapshot_is_not_empty(void **state)
+{
+    (void)state;
+    struct tsm_buf contents = {0};
+    struct tsm_damage damage = {0};
+    struct tsm_err err;
+    struct tsm_opener o = {
+        .damage = &damage, .begin = begin_reading, .open = read_content, .ctx = &contents};
+    assert_int_equal(tsm_inventory_drop(&tsm_fs_posix, member.folder, NULL), TSM_OK);
+    clear();
+    assert_int_equal(tsm_opener_run(&o, &tsm_fs_posix, member.folder, &err), TSM_ENOTFOUND);
+    assert_null(o.verdict.lack);
+    assert_int_equal(tsm_fs_write_file(&tsm_fs_posix, in_temp("raft/offer"), TSM_STR("x"), NULL),
+                     TSM_OK);
+    assert_int_equal(tsm_opener_run(&o, &tsm_fs_posix, member.folder, &err), TSM_ENOTFOUND);
+    assert_non_null(o.verdict.lack);
+    tsm_free(o.verdict.lack);
+}
+
+#define WITH_MEMBER(test) cmocka_unit_test_setup_teardown(test, prepare_member, remove_member)
 
 int main(void)
 {
@@ -366,8 +467,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(all_or_nothing_without_hard_links, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(the_next_try_succeeds_wherever_one_fails, make_temp,
                                         remove_temp),
-        cmocka_unit_test_setup_teardown(a_reader_waits_for_the_exchange, make_temp, remove_temp),
-        cmocka_unit_test_setup_teardown(a_partial_listing_is_repeated, make_temp, remove_temp),
+        WITH_MEMBER(a_reader_waits_for_the_exchange),
+        WITH_MEMBER(a_verdict_waits_for_the_exchange),
+        WITH_MEMBER(a_check_waits_for_the_exchange),
+        WITH_MEMBER(a_partial_listing_is_repeated),
+        WITH_MEMBER(old_and_new_files_are_not_mixed),
+        WITH_MEMBER(a_shard_removed_for_a_snapshot_is_not_empty),
         cmocka_unit_test(a_kept_file_survives_every_cut_of_power),
         cmocka_unit_test_setup_teardown(content_with_another_digest_is_refused, make_temp,
                                         remove_temp),

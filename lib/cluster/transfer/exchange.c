@@ -12,6 +12,7 @@
 #include "store/disk/evict.h"
 #include "store/disk/influx_index.h"
 #include "store/inventory/inventory.h"
+#include "store/inventory/replacement.h"
 #include "base/banned.h"
 
 enum { LIST_MOST = 1 << 30 };
@@ -235,17 +236,14 @@ int tsm_exchange_list(const struct tsm_fs *fs, const char *folder,
     return rc;
 }
 
-/* May be done again and again. The shard is incomplete meanwhile, so readers wait for the lock on
- * the list (store/inventory/listing.c). */
+/* May be done again and again. The shard is incomplete meanwhile, so readers wait for a lock. */
 static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_snapshot_shard *s,
                    struct tsm_err *err)
 {
     struct tsm_snapshot old = {0};
-    char *shard = tsm_path_shard(dir, s->db, s->rp, s->shard), *list = list_of(dir);
+    char *shard = tsm_path_shard(dir, s->db, s->rp, s->shard);
     struct tsm_lock lock;
-    int rc = tsm_lock_open(fs, list, &lock, err);
-    if (rc == TSM_OK)
-        rc = tsm_lock_acquire(&lock, err);
+    int rc = tsm_replacement_lock(fs, shard, &lock, err);
     if (rc == TSM_OK)
         rc = tsm_data_make_shard(fs, shard, err);
     if (rc == TSM_OK)
@@ -268,7 +266,6 @@ static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_sn
     if (rc == TSM_OK)
         rc = tsm_evict_note(fs, shard, err);
     tsm_lock_release(&lock);
-    tsm_free(list);
     tsm_snapshot_release(&old);
     tsm_free(shard);
     return rc;

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "format/file_verify.h"
+#include "store/inventory/replacement.h"
 #include "base/banned.h"
 
 enum { TRIES = 100 };
@@ -289,6 +290,8 @@ int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool ext
 {
     for (int i = 0; i < TRIES; i++) {
         int rc = tsm_inventory_load(fs, folder, v, err);
+        if (rc == TSM_OK)
+            rc = tsm_replacement_wait(v, err);
         if (rc != TSM_OK || !v->id || !compare(v, NULL, external) || is_current(v))
             return rc;
         tsm_inventory_release(v);
@@ -463,6 +466,8 @@ static struct tsm_inventory_verdict verify_once(const struct tsm_fs *fs, const c
     struct tsm_inventory v;
     struct tsm_err err;
     int rc = tsm_inventory_load(fs, folder, &v, &err);
+    if (rc == TSM_OK)
+        rc = tsm_replacement_wait(&v, &err);
     if (rc == TSM_OK)
         rc = tsm_inventory_check_loaded(&v, folder, NULL, &err);
     struct tsm_inventory_verdict verdict = tsm_inventory_judge(&v, rc, &err);

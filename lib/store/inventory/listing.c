@@ -4,10 +4,9 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/sort.h"
-#include "base/time.h"
-#include "base/wait.h"
 #include "format/tail.h"
 #include "store/inventory/inventory_impl.h"
+#include "store/inventory/replacement.h"
 #include "base/banned.h"
 
 /* Returns the extension of a name that begins with a generation and a level, or else NULL. */
@@ -92,6 +91,9 @@ static int list_once(const struct tsm_fs *fs, const char *folder, enum tsm_list_
     int checked = mode == TSM_LIST_UNCHECKED
                       ? TSM_OK
                       : tsm_inventory_load(fs, folder, &l->inventory, &cause);
+    if (checked == TSM_OK)
+        checked = tsm_replacement_wait(&l->inventory, &cause);
+    l->epoch = l->inventory.epoch;
     int rc = tsm_fs_list(fs, folder, &l->entries, err);
     group_entries(l);
     if (checked == TSM_OK)
@@ -103,51 +105,14 @@ static int list_once(const struct tsm_fs *fs, const char *folder, enum tsm_list_
     return rc;
 }
 
-/* The check also accepts files that were placed after the folder was listed. */
-static bool omits_file(const struct tsm_shard_listing *l)
-{
-    const struct tsm_inventory *v = &l->inventory;
-    for (size_t i = 0, k = 0; i < v->n; i++) {
-        const char *name = v->files[i].name;
-        while (k < l->entries.n && strcmp(l->entries.names[k], name) < 0)
-            k++;
-        if ((k == l->entries.n || strcmp(l->entries.names[k], name) != 0) &&
-            !tsm_inventory_pending(v, name))
-            return true;
-    }
-    return false;
-}
-
-/* A member locks this file while it exchanges a shard's files (cluster/transfer/exchange.c). */
-static void wait_for_exchange(struct tsm_shard_listing *l)
-{
-    enum { STEP_MS = 10 };
-    char holder[TSM_HOLDER_MAX];
-    const char *path = tsm_arena_printf(&l->arena, "%s/raft/exchange/list", l->inventory.dir);
-    int64_t until = tsm_monotonic() + TSM_LOCK_WAIT_MS * TSM_MSEC;
-    while (tsm_lock_is_held(l->fs, path, holder) && tsm_monotonic() < until)
-        tsm_sleep(STEP_MS * TSM_MSEC, NULL);
-}
-
 int tsm_inventory_list(const struct tsm_fs *fs, const char *folder, enum tsm_list_mode mode,
                        struct tsm_shard_listing *l, struct tsm_err *err)
 {
-    enum { TRIES = 10 };
     int rc = list_once(fs, folder, mode, l, err);
-    /* Neither one failed system call nor an exchange must raise an alarm. An exchange first
-     * rewrites the journal, so a fault is real if the journal is the same after the wait. */
-    for (int i = 0; i < TRIES && mode == TSM_LIST_VERDICT; i++) {
-        uint64_t id = l->verdict.id, version = l->verdict.version;
-        if (!l->verdict.lack && !omits_file(l))
-            break;
-        if (id)
-            wait_for_exchange(l);
-        tsm_shard_listing_release(l);
-        rc = list_once(fs, folder, mode, l, err);
-        if (l->verdict.id == id && l->verdict.version == version)
-            break;
-    }
-    return rc;
+    if (!l->verdict.lack)
+        return rc;
+    tsm_shard_listing_release(l); /* One failed system call must not raise an alarm. */
+    return list_once(fs, folder, mode, l, err);
 }
 
 void tsm_shard_listing_release(struct tsm_shard_listing *l)

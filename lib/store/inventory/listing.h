@@ -39,6 +39,7 @@ struct tsm_shard_listing {
     /* The checked inventory has the damage of each file, and also names the missing files. */
     struct tsm_inventory inventory;
     struct tsm_inventory_verdict verdict;
+    uint64_t epoch;       /* the inventory's epoch before the folder was listed */
     const char *conflict; /* the path of the file for which tsm_evict_list() refused, or NULL */
     struct tsm_arena arena;
 };

@@ -4,13 +4,16 @@
  * A delete works from the oldest file to the newest, so the files are opened newest first. A reader
  * that sees the delete in one file then sees it in all older ones, and no overwritten value comes
  * back. A compaction installs its outputs before it removes its inputs. So if a file has vanished,
- * the opener starts over with a new listing, which has the outputs.
+ * the opener starts over with a new listing, which has the outputs. It also starts over if a member
+ * has replaced the files meanwhile, as old and new files can have the same names.
  */
 #include "store/read/opener.h"
 
 #include "base/alloc.h"
 #include "format/tombstone.h"
+#include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/inventory/replacement.h"
 #include "base/banned.h"
 
 enum { MAX_LISTINGS = 10 };
@@ -51,16 +54,19 @@ int tsm_opener_run(struct tsm_opener *o, const struct tsm_fs *fs, const char *di
             rc = o->open(o->ctx, &l.files[i], i, err);
             vanished = rc == TSM_ENOTFOUND;
         }
+        if (tsm_replacement_began(&l.inventory, l.epoch)) {
+            (void)tsm_err_set(err, TSM_EIO, "%s: its files keep changing", dir);
+            vanished = true;
+        }
+        /* Installing a snapshot removes every shard with its inventory, so nothing looks lost.
+         * Only tools need this check: the daemon, which passes no policy, knows its own state. */
+        struct tsm_err why;
+        if (o->damage && l.inventory.dir && !l.inventory.id && !l.verdict.lack &&
+            tsm_data_check_whole(fs, l.inventory.dir, &why) != TSM_OK)
+            l.verdict.lack = tsm_strdup(why.msg);
         if (!vanished) {
             o->verdict = has_lost_tombstones(&l) ? tsm_inventory_verdict_of(fs, dir) : l.verdict;
             l.verdict.lack = NULL;
-            /* An exchange of the shard's files may have begun since the listing. */
-            vanished = o->verdict.lack && o->verdict.version > l.verdict.version;
-            if (vanished) {
-                (void)tsm_err_set(err, TSM_EIO, "%s", o->verdict.lack);
-                tsm_free(o->verdict.lack);
-                o->verdict.lack = NULL;
-            }
         }
         tsm_shard_listing_release(&l);
         if (!vanished)
