@@ -453,9 +453,18 @@ static void a_shard_removed_for_a_snapshot_is_not_empty(void **state)
     assert_null(o.verdict.lack);
     assert_int_equal(tsm_fs_write_file(&tsm_fs_posix, in_temp("raft/offer"), TSM_STR("x"), NULL),
                      TSM_OK);
+    assert_int_equal(tsm_opener_run(&o, &tsm_fs_posix, member.folder, &err), TSM_EBUSY);
+    damage.skip = true;
     assert_int_equal(tsm_opener_run(&o, &tsm_fs_posix, member.folder, &err), TSM_ENOTFOUND);
-    assert_non_null(o.verdict.lack);
-    tsm_free(o.verdict.lack);
+}
+
+static void a_list_with_a_damaged_name_is_refused(void **state)
+{
+    (void)state;
+    member.x.fs = &tsm_fs_posix;
+    member.wanted.shards->rp = TSM_STR("r/p");
+    assert_int_equal(tsm_exchange_run(&member.x, NULL), TSM_ECORRUPT);
+    assert_int_equal(tsm_exchange_finish(&tsm_fs_posix, temp_dir, NULL), TSM_ECORRUPT);
 }
 
 #define WITH_MEMBER(test) cmocka_unit_test_setup_teardown(test, prepare_member, remove_member)
@@ -473,6 +482,7 @@ int main(void)
         WITH_MEMBER(a_partial_listing_is_repeated),
         WITH_MEMBER(old_and_new_files_are_not_mixed),
         WITH_MEMBER(a_shard_removed_for_a_snapshot_is_not_empty),
+        WITH_MEMBER(a_list_with_a_damaged_name_is_refused),
         cmocka_unit_test(a_kept_file_survives_every_cut_of_power),
         cmocka_unit_test_setup_teardown(content_with_another_digest_is_refused, make_temp,
                                         remove_temp),

@@ -1,7 +1,6 @@
 /* store/inventory/replacement.c: hides from readers that a member replaces all files of a shard. */
 #include "store/inventory/replacement.h"
 
-#include "base/assert.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "store/inventory/inventory_impl.h"
@@ -12,7 +11,6 @@ enum { POLL_MS = 5 };
 /* The journal's name is the shard's number. */
 static const char *lock_path(struct tsm_inventory *v)
 {
-    TSM_ASSERT(v->path);
     return tsm_arena_printf(&v->arena, "%s/raft/exchange%s.lock", v->dir, strrchr(v->path, '/'));
 }
 
@@ -21,7 +19,9 @@ int tsm_replacement_lock(const struct tsm_fs *fs, const char *folder, struct tsm
 {
     struct tsm_inventory v;
     tsm_inventory_locate(fs, folder, &v);
-    int rc = tsm_lock_open(fs, lock_path(&v), lock, err);
+    *lock = (struct tsm_lock){0};
+    int rc = v.path ? tsm_lock_open(fs, lock_path(&v), lock, err)
+                    : tsm_err_set(err, TSM_ECORRUPT, "%s: not the folder of a shard", folder);
     tsm_inventory_release(&v);
     return rc == TSM_OK ? tsm_lock_acquire(lock, err) : rc;
 }

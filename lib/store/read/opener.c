@@ -59,11 +59,10 @@ int tsm_opener_run(struct tsm_opener *o, const struct tsm_fs *fs, const char *di
             vanished = true;
         }
         /* Installing a snapshot removes every shard with its inventory, so nothing looks lost.
-         * Only tools need this check: the daemon, which passes no policy, knows its own state. */
-        struct tsm_err why;
-        if (o->damage && l.inventory.dir && !l.inventory.id && !l.verdict.lack &&
-            tsm_data_check_whole(fs, l.inventory.dir, &why) != TSM_OK)
-            l.verdict.lack = tsm_strdup(why.msg);
+         * The daemon passes no policy, and knows its state. A tool that skips damage may go on. */
+        if (o->damage && !o->damage->skip && l.inventory.dir && !l.inventory.id &&
+            tsm_data_check_whole(fs, l.inventory.dir, err) != TSM_OK)
+            rc = TSM_EBUSY;
         if (!vanished) {
             o->verdict = has_lost_tombstones(&l) ? tsm_inventory_verdict_of(fs, dir) : l.verdict;
             l.verdict.lack = NULL;
