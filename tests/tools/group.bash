@@ -30,6 +30,17 @@ start_group() {
     formed
 }
 
+# start_mixed_group STARTER OPTION…: node 2 runs the release in $old, and node 0 leads. The old node
+# must found the group: new ones would raise the feature version, and then it could not join.
+start_mixed_group() {
+    PATH=$old:$PATH "$1" 2 "${@:2}"
+    "$1" 0 "${@:2}" --join "$(raft 2)"
+    "$1" 1 "${@:2}" --join "$(raft 2)"
+    formed
+    retry tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    formed
+}
+
 # status_is N STATUS: node N says that its group of three is so.
 status_is() {
     local status=0

@@ -106,10 +106,7 @@ backup_source() {
 
 @test "scrub does not pass a member of release 0.5.0 as checked" {
     need_release 0.5.0
-    start 0 "${IDLE[@]}"
-    start 1 "${IDLE[@]}" --join "$(raft 0)"
-    PATH=$old:$PATH start 2 "${IDLE[@]}" --join "$(raft 0)"
-    formed
+    start_mixed_group start "${IDLE[@]}"
     run -75 tsm-cluster -d node0 scrub
     [[ $output == *"$(raft 2): not checked"*'after 0.5.0'* ]]
     run -1 tsm-cluster -d node2 scrub

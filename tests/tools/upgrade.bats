@@ -139,10 +139,7 @@ write_on() {
             [ "$(cksum node?/data/x/*/*/*.tsm | cut -d ' ' -f 1 | uniq | wc -l)" -eq 1 ]
     }
     need_release last
-    member 0
-    PATH=$old:$PATH member 1 --join "$(raft 0)"
-    member 2 --join "$(raft 0)"
-    formed
+    start_mixed_group member
     awk 'BEGIN {for (t = 0; t < 604800; t += 10)
         printf "m v=%.4f %d000000000\n", rand(), 1609718400 + t}' >written
     curl -sSf "$(url 0)/query" --data-urlencode 'q=CREATE DATABASE x'
@@ -151,8 +148,8 @@ write_on() {
     tsm-compact -q -d node0 --cold 0
     wait_until agree
     wait_until status_is 0 0
-    [ ! -e node1/raft/found ]
-    tsm-query -H "$(url 1)" -b x -f line 'SELECT count(v) FROM m' | grep count=60480i
+    [ ! -e node2/raft/found ]
+    tsm-query -H "$(url 2)" -b x -f line 'SELECT count(v) FROM m' | grep count=60480i
 }
 
 @test "beside 0.5.0 a member can be downgraded, and continuous queries lack the newer forms" {
