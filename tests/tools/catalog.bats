@@ -80,7 +80,7 @@ is_not_free() {
     node 0 --map "$(at 0)"
     is_not_free 0 'CREATE DATABASE x'
     node 1 --map "$(at 0)"
-    must 2 'CREATE DATABASE x'
+    retry must 2 'CREATE DATABASE x' # 503 until the group has confirmed the drop
     tsm-cluster -H "$(at 0)" place x.m 2
     put 204 1 '' 'm v=2 2'
     holds 0 m 2

@@ -285,6 +285,7 @@ place() {
         [[ $(ask 2 "SELECT count(v) FROM a") == *',3000]'* ]]
         [[ $(ask 2 "SHOW SERIES EXACT CARDINALITY FROM a") == *'[3000]'* ]]
     done
+    place x.barrier "$(group_of 0)" # waits for the killed move's last change of the map
     tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a "$(group_of 0)"
     [[ $(ask 2 "SELECT count(v) FROM a") == *',3000]'* ]]
     [[ $(ask 0 "SELECT count(v) FROM a") == *',3000]'* ]]

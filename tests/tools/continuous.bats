@@ -77,6 +77,7 @@ has_failed() {
     tsm-cluster -H "$(url 0)" lead "$(raft 0)"
     create 0
     wait_until reaches 0 "$created"
+    wait_until reaches 1 "$created"
     changes=$(metric 1 raft_changes_total)
     wait_until reaches 0 "$EPOCHSECONDS"
     [ "$(metric 1 raft_changes_total)" = "$changes" ]

@@ -85,7 +85,9 @@ settle() {
 
 # with_room DIR OPTION: what was started waits for room. It either gets some, or is told to end and started again.
 with_room() {
-    [ -z "$(find "$1" -name '*.tmp')" ] || { find "$1"; exit 1; }
+    # Each new attempt of the waiting program has a temporary file for a moment.
+    no_temporary() { [ -z "$(find "$1" -name '*.tmp')" ]; }
+    wait_until no_temporary "$1" || { find "$1"; exit 1; }
     stored "$1" >now
     [ -z "$(comm -13 <(sort before after) now)" ] || { comm -13 <(sort before after) now | head; exit 1; }
     if [ "$2" = end ]; then

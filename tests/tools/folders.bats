@@ -142,6 +142,7 @@ put_back() {
     ingest x 1
     [ "$(values x)" = 1 ]
     for i in 0 1 2; do
+        has_points "$i" 1 # a strong read, so the member has caught up
         [[ $(ask_all "$i" 'SHOW SHARDS') == *'[[1,"x","autogen"'* ]]
     done
     tsm-inspect export node0/raft/found/data/1.unknown-* | grep value=8i

@@ -212,7 +212,7 @@ shards() {
     wait_until status_is 0 3 # its clock is wrong
     clients_go_elsewhere() { [[ $(curl -s "$(url 0)/health") == *"clock of this node is wrong"* ]]; }
     wait_until clients_go_elsewhere
-    curl -s --fail "$(url 1)/health"
+    wait_until curl -s --fail "$(url 1)/health"
     ask_all 0 'CREATE DATABASE x'
     ask_all 0 'CREATE RETENTION POLICY p ON x DURATION 0s REPLICATION 1 SHARD DURATION 1h'
     now=$(date +%s)
@@ -500,7 +500,8 @@ authority() {
     start_certified 0
     start 1 --join "$(raft 0)"
     start_certified 2 --cluster-key '' --join "$(raft 0)"
-    wait_until status_is 0 3 # one has the key alone, one certificates alone
+    are_apart() { status_is 1 3 && grep -q "$(raft 2) .*silent" table; }
+    wait_until are_apart # one has the key alone, one certificates alone
     kill "${pids[1]}"
     wait "${pids[1]}"
     start_certified 1 --cluster-key '' --join "$(raft 0)"
@@ -635,6 +636,7 @@ level_is() {
     for ((p = 1; p <= 9; p++)); do
         write_point $((p % 3)) "$p"
     done
+    [ "$(count 2)" = 9 ] # a majority may have acknowledged the last write without this member
     index=$(curl -s -D - -o /dev/null "$(url 0)/query?db=x&q=SHOW+MEASUREMENTS" | tr -d '\r' | sed -n 's/^X-Tsm-Index: //p')
     [[ $index == 1:* ]]
     run -75 tsm-cluster -d node2 recover
@@ -722,8 +724,10 @@ is_whole() {
     curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
     write_pairs 0 3>&- &
     writer=$!
+    has_more() { [[ $(count 0) -gt ${last:-0} ]]; }
     for ((i = 1; i <= 4; i++)); do
         sleep 0.5
+        wait_until has_more
         tsm-cluster -d "node$((i % 3))" backup backup
         is_whole backup
         [ "$(cat numbers)" -gt "${last:-0}" ]

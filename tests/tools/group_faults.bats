@@ -188,7 +188,7 @@ write_is_taken() {
     [ "$(count 2)" = 1 ]
     crash 2
     start 2
-    wait_until status_is 0 0
+    formed
     write_point 0 7200000000000
     [ "$(count 0) $(count 2)" = "2 2" ]
     shards=$(ask_all 0 'SHOW SHARDS')

@@ -97,11 +97,12 @@ json() {
     ingest </dev/null # a daemon starts now, not while the lines come
     mkfifo pipe
     ingest <pipe &
-    exec 4>pipe # when this goes on, the program reads
+    exec 4>pipe
+    has_value() { stored 2>/dev/null | grep -q "^m f=$1 "; }
     echo 'm f=1' >&4
-    sleep 1
+    wait_until has_value 1
     echo 'm f=2' >&4
-    sleep 1
+    wait_until has_value 2
     printf 'm f=' >&4
     sleep 0.3
     echo 3 >&4

@@ -448,6 +448,7 @@ last_segment() {
     start_daemon --scrub-interval 1s
     query "CREATE DATABASE db"
     [ "$(write 'm f=1 1')" = 204 ]
+    wait_until test -e data/raft/scrubbed
     stop_daemon
     tsm-inspect verify data
     file=$(find data/data -name '*.tsm')
@@ -508,8 +509,10 @@ END
         write "m f=$i $((i + 1))" >>codes &
     done
     sleep 0.05
+    kill -STOP "$pid" # so that the daemon cannot end before the second signal
     kill -TERM "$pid"
     kill -INT "$pid"
+    kill -CONT "$pid"
     kill -TERM "$pid" || true
     end_of_daemon
     wait
@@ -637,7 +640,8 @@ start_without_room_each() {
     [[ $(curl -sS "$url/health") == *"cannot be written"*fail* ]]
     [[ $(query 'SELECT count(f) FROM m') == *",$stored]"* ]]
     prlimit --pid "$pid" --fsize=unlimited:
-    wait_until grep -q "can be written again" log
+    wait_until curl -sf "$url/health"
+    grep -q "can be written again" log
     [ "$(write 'm f=1000 1000')" = 204 ]
     [[ $(curl -sS "$url/health") == *pass* ]]
     # What failed may have come to the disk, or not.

@@ -125,10 +125,9 @@ whole_life() {
 
 @test "a second run beside the first one changes nothing, and says so" {
     rows 0 30000
-    tsm-ship --to "file://$PWD/pool" -d data --backup a --io-limit 20K 3>&- &
+    tsm-ship --to "file://$PWD/pool" -d data --backup a --io-limit 1K 3>&- &
     local pid=$!
-    wait_until test -e 'pool/~user'
-    sleep 0.3
+    wait_until test -d pool/db # the first run uploads, so it has locked the pool
     run -75 folder --forget b
     [[ $output == *"another tsm-ship"* ]]
     run -75 folder -d data --backup b

@@ -131,7 +131,8 @@ move_unseen() {
     wait_until holds 0 k '0 2'
     wait_until is_empty
     cat dir2/group-*/rejects.lp | grep -c '^m v=[78] ' | grep -x 2
-    [ -z "$(find dir2/group-2 -name '*.log')" ]
+    no_segments() { [ -z "$(find dir2/group-2 -name '*.log')" ]; }
+    wait_until no_segments
     curl -fsS "$(at 2)/health" | grep '"pass"'
 }
 
@@ -184,7 +185,7 @@ move_unseen() {
     must 2 'DROP RETENTION POLICY r ON x'
     kill -STOP "${pids[2]}" # so that the spool is still there when the name is free
     second
-    must 0 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1 DEFAULT'
+    retry must 0 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1 DEFAULT'
     kill -CONT "${pids[2]}"
     spool 'm v=7 3'
     wait_until is_empty

@@ -384,7 +384,7 @@ all_there() {
     rows 0 20000
     start_daemon
     cluster store add "$(url 0)"
-    wait_until test -d s0/objects/~stores
+    wait_until compgen -G 's0/objects/~stores/=*'
     tsm-ship --to "$(pool 3)" -d data --backup a 3>&- &
     pids[11]=$!
     sleep 0.5
@@ -429,6 +429,7 @@ all_there() {
     wait_until all_there 0
     for ((i = 0; i < 10; i++)); do rows $((i * 20000)) 100; done # in files of their own, which are everywhere
     tsm-ship --to "$(pool 4)" -d data --backup a
+    kill -STOP "${pids[0]}" "${pids[1]}"
     crash 0
     crash 1
     wait_until grep -q '2 of 4 stores are silent at the same time' daemon.log
@@ -521,6 +522,7 @@ answers() {
         wait_until has_files "$([ $field = x ] && echo 3 || echo 6)"
     done
     tsm-compact -q -d n2 --cold 0
+    ready 2 3 4 --voters 3
     before=$(answers)
     run -75 tsm-ship -d n3 --to "$(pool 2)" --cluster-key key --evict
     [[ $output == *"leads the group"* ]]

@@ -346,6 +346,10 @@ static void members_know_each_other(void **state)
     for (unsigned i = 0; i < MEMBERS * MEMBERS; i++) {
         const struct fixture *f = &g->members[i / MEMBERS], *other = &g->members[i % MEMBERS];
         struct tsm_raft_group_member m = know(f, other->address);
+        for (int ms = 0; ms < 30000 && (m.report.behind_bytes || m.report.applied != m.has); ms++) {
+            usleep(1000); /* these figures settle after three reports */
+            m = know(f, other->address);
+        }
         assert_int_equal(m.role, TSM_RAFT_VOTER);
         assert_int_equal(m.self, f == other);
         assert_int_equal(m.leads, other == leader);
@@ -360,7 +364,8 @@ static void members_know_each_other(void **state)
     }
     struct fixture *away = &g->members[leader == &g->members[1] ? 2 : 1];
     close_node(away);
-    usleep(2000000);
+    for (int ms = 0; ms < 30000 && know(leader, away->address).heard_ms <= 1500; ms++)
+        usleep(1000);
     assert_true(know(leader, away->address).heard_ms > 1500);
 }
 

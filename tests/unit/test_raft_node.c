@@ -34,10 +34,21 @@ static void what_is_committed_comes_again_after_a_restart(void **state)
     check_numbers(f, 0, 510);
 }
 
+/* On tmpfs a sync takes no time, so no proposals would have to queue behind it. */
+static int slow_sync(void *ctx, int fd)
+{
+    usleep(2000);
+    return tsm_fs_posix.fdatasync(ctx, fd);
+}
+
 static void proposals_share_writes(void **state)
 {
+    static struct tsm_fs fs;
     struct fixture *f = *state;
     struct tsm_raft_status st;
+    fs = tsm_fs_posix;
+    fs.fdatasync = slow_sync;
+    f->fs = &fs;
     start_node(f);
     propose_many(f, 0, 5000, 64);
     tsm_raft_status(f->node, &st);

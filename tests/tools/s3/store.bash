@@ -40,6 +40,7 @@ start_store() {
 
 # start_relay FAULT…: between tsm-ship and the store.
 start_relay() {
+    : >relay.log # an earlier relay has said "ready" there
     python3 "$root/tests/tools/s3/relay.py" "$relay" "$port" "$@" >relay.log 2>&1 3>&- &
     pids+=($!)
     wait_until grep -q ready relay.log
