@@ -385,25 +385,24 @@ static void say_ready(const char *bind, const char *path, unsigned port, int64_t
 }
 
 /* Another daemon on this machine may have the port: then there are no backups by it. */
-static struct tsm_backup *start_backup(struct tsm_service *service)
+static struct tsm_backup *start_backup(struct tsm_service *service, struct tsm_sockets port,
+                                       const struct tsm_err *port_err)
 {
-    struct tsm_err err;
     struct tsm_backup_options o = {.fs = &tsm_fs_posix,
                                    .dir = opt.common.data,
+                                   .sockets = port,
                                    .service = service,
                                    .log = log_line,
                                    .suspect = tsm_scrub_shard_soon};
-    if (!*opt.backup_bind || strcmp(opt.backup_bind, "none") == 0)
-        return NULL;
-    if (tsm_listen_tcp(opt.backup_bind, &o.sockets, &err) == TSM_OK) {
+    if (port.n) {
         if (opt.auth && !tsm_listening_on_loopback(&o.sockets))
             say("warning: --auth does not protect the backup port %s: whoever reaches it can read "
                 "all data; use --backup-bind 127.0.0.1:8088 or none",
                 opt.backup_bind);
         return tsm_backup_start(&o);
     }
-    if (!opt.common.quiet)
-        say("no port for influxd backup: %s", err.msg);
+    if (port_err->code != TSM_OK && !opt.common.quiet)
+        say("no port for influxd backup: %s", port_err->msg);
     return NULL;
 }
 
@@ -459,6 +458,11 @@ static int run(int argc, char **argv)
     http.tcp = tcp;
     tsm_watch_certificate(&certificate);
     rc = start_listeners(service, &listener_texts, &err);
+    /* The backup port is open before /ping answers. start_backup() reports a failure. */
+    struct tsm_sockets backup_port = {0};
+    struct tsm_err backup_err = {0};
+    if (rc == TSM_OK && *opt.backup_bind && strcmp(opt.backup_bind, "none") != 0)
+        (void)tsm_listen_tcp(opt.backup_bind, &backup_port, &backup_err);
     struct tsm_api_options api = api_options();
     if (rc == TSM_OK)
         rc = tsm_api_start(&http, &api, service, &cluster, &server, &err);
@@ -468,7 +472,7 @@ static int run(int argc, char **argv)
             say_ready(http.bind, actual && tsm_fs_exists(&tsm_fs_posix, actual) ? actual : NULL,
                       tsm_api_port(server), began);
         tsm_free(actual);
-        struct tsm_backup *backup = start_backup(service);
+        struct tsm_backup *backup = start_backup(service, backup_port, &backup_err);
         struct tsm_monitor *monitor = opt.monitor_interval
                                           ? tsm_monitor_start(opt.monitor_interval, server, service,
                                                               log_line, NULL)

@@ -108,3 +108,21 @@ has_points() {
     diff <(grep -oP 'does not protect the \K\w+ port \S+' log | uniq) \
         <(printf '%s\n' 'UDP port :8089:' 'Graphite port :2003:')
 }
+
+@test "the backup port is open as soon as the daemon answers" {
+    # A full pipe as its log holds the daemon at the message that it is ready.
+    mkfifo full
+    exec 7<>full
+    run ! dd if=/dev/zero of=full bs=4096 oflag=nonblock
+    "${inside[@]}" tsm-raftd -d data --bind 127.0.0.1:8086 --backup-bind 127.0.0.1:8088 2>&7 3>&- &
+    pids+=($!)
+    wait_until get -m 10 http://127.0.0.1:8086/ping
+    "${inside[@]}" bash -c ': <>/dev/tcp/127.0.0.1/8088'
+}
+
+@test "a backup port in use on one address is logged, and the daemon serves without it" {
+    start tsm-raftd -d data --bind 127.0.0.2:8086 --backup-bind here:8086
+    wait_until grep 'no port for influxd backup: .*in use' log
+    get http://127.0.0.2:8086/ping
+    run -7 get http://127.0.0.1:8086/ping
+}
