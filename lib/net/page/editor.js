@@ -211,7 +211,8 @@ export function showEditor(run) {
         showError("");
         complete();
         const text = box.value;
-        if ((await learnNames()) && text === box.value) complete();
+        // Names that arrive late must not replace a list in which the user has marked a line.
+        if ((await learnNames()) && text === box.value && at < 0) complete();
     };
     box.onfocus = learnNames;
     $("database").onchange = learnNames;
