@@ -69,6 +69,10 @@ create_admin() {
 # Both groups have told the first one all their members.
 all_known() { [ "$(tsm-cluster -H "$(url 1)" groups | grep -o $scheme: | wc -l)" -eq 6 ]; }
 until_done all_known
+# A group survives the loss of a node only when all three have their votes.
+for i in 1 2 3 4 5 6 7 8 9; do
+    until_done tsm-cluster -q -H "$(url "$i")" wait --voters 3 --timeout 1s
+done
 for group in 4 7; do
     for i in 1 2 3 4 5 6 7 8 9; do
         until_done tsm-cluster -q -H "$(url "$group")" store add "$(url $((40 + i)))"
