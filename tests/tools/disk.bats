@@ -86,6 +86,7 @@ settle() {
 # with_room DIR OPTION: what was started waits for room. It either gets some, or is told to end and started again.
 with_room() {
     # Each new attempt of the waiting program has a temporary file for a moment.
+    # shellcheck disable=SC2317 # wait_until calls it
     no_temporary() { [ -z "$(find "$1" -name '*.tmp')" ]; }
     wait_until no_temporary "$1" || { find "$1"; exit 1; }
     stored "$1" >now

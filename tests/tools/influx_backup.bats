@@ -156,8 +156,6 @@ sum_is() {
 
 @test "a stop of tsm-raftd fails if such a shard cannot be stored" {
     start_raftd --backup-bind "127.0.0.1:$port"
-    # The backup port opens after the HTTP port.
-    wait_until grep -q "0100007F:$(printf %04X "$port") 00000000:0000 0A" /proc/net/tcp
     exec 7<>"/dev/tcp/127.0.0.1/$port" # an idle client keeps the next one waiting
     printf '\3\7%s' '12345678 no archive' >"/dev/tcp/127.0.0.1/$port"
     kill "${pids[-1]}"

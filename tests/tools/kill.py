@@ -84,7 +84,7 @@ def main():
         if whole:
             longest = max(longest, time.monotonic() - started)
         else:  # the machine may have more to do, or less, than at first
-            longest *= 0.9 if status == 0 else 1.1
+            longest *= 0.6 if status == 0 else 1.5
         if status == 0:  # may have been killed after it had ended
             stored[batch] = expected(batch)
         else:

@@ -58,8 +58,10 @@ class Oracle:
         self.frozen = set()  # hosts that a delete is waiting for
 
     def write(self, rng, host, t):
-        """A line with some fields."""
+        """A line with some fields, or nothing while a delete is waiting for the host."""
         with self.lock:
+            if host in self.frozen:
+                return ""
             names = rng.sample(sorted(FIELDS), rng.randint(1, 3))
             fields = []
             for name in names:
@@ -199,8 +201,7 @@ class World:
                     host = rng.randrange(HOSTS)
                     late = rng.random() < 0.2
                     at = (at + 1) % TIMES
-                    if host not in self.oracle.frozen:
-                        lines.append(self.oracle.write(rng, host, rng.randrange(TIMES) if late else at))
+                    lines.append(self.oracle.write(rng, host, rng.randrange(TIMES) if late else at))
                 process.stdin.write("".join(lines).encode())
                 process.stdin.flush()
                 time.sleep(rng.choice([0, 0.001, 0.01]))
