@@ -40,7 +40,8 @@ struct tsm_stores {
     struct tsm_data_node *node;
     struct tsm_stores_options opt;
     struct tsm_pool_options pool;
-    struct tsm_store_settings settings;
+    struct tsm_store_settings settings; /* constant: each thread adds the secrets to a copy */
+    struct tsm_store_settings polling;  /* the looker's copy, which refers to `secrets` */
     struct tsm_buf secrets;
     struct tsm_job looker, copier;
     atomic_ullong events; /* grows when copies may be missing; 0: there are no stores */
@@ -117,7 +118,7 @@ static int ask(void *ctx, size_t i, unsigned thread, void **slot, struct tsm_err
     struct tsm_store_status st = {0};
     (void)thread, (void)slot;
     int rc = store->client ? TSM_OK
-                           : tsm_store_client_new(&s->settings, store->url, &store->client, err);
+                           : tsm_store_client_new(&s->polling, store->url, &store->client, err);
     if (rc == TSM_OK)
         rc = tsm_store_status(store->client, &st, err);
     pthread_mutex_lock(&s->mutex);
@@ -156,11 +157,11 @@ static void renew_secrets(struct tsm_stores *s)
     struct tsm_buf now = {0};
     struct tsm_store_settings settings = s->settings;
     read_secrets(s, &now, &settings);
-    if (!tsm_str_eq(settings.secrets, s->settings.secrets)) {
+    if (!tsm_str_eq(settings.secrets, s->polling.secrets)) {
         end_clients(s);
         tsm_buf_release(&s->secrets);
         s->secrets = now;
-        s->settings.secrets = settings.secrets;
+        s->polling.secrets = settings.secrets;
     } else {
         tsm_buf_release(&now);
     }
@@ -573,6 +574,7 @@ int tsm_stores_open(struct tsm_data_node *n, const struct tsm_stores_options *op
     s->pool = (struct tsm_pool_options){.fs = n->fs, .stop = &s->stop};
     s->settings = (struct tsm_store_settings){
         .opt = &s->pool, .connect_seconds = CONNECT_SECONDS, .silent_seconds = SILENT_SECONDS};
+    s->polling = s->settings;
     pthread_mutex_init(&s->mutex, NULL);
     if (tsm_job_start(&s->looker, look_main, s, err) != TSM_OK ||
         tsm_job_start(&s->copier, copy_main, s, err) != TSM_OK) {
