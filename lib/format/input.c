@@ -257,6 +257,9 @@ static int step_lz4(struct tsm_input *in, uint8_t *p, size_t room, size_t *given
     if (used > in->lz4_want)
         used = in->lz4_want;
     size_t rc = LZ4F_decompress(in->lz4, p, &got, in->raw + in->pos, &used, NULL);
+    /* liblz4 offers its error codes only for static linking, so compare the name. */
+    if (LZ4F_isError(rc) && strcmp(LZ4F_getErrorName(rc), "ERROR_allocation_failed") == 0)
+        return tsm_err_set(&in->fault, TSM_EIO, "%s: lz4: out of memory", in->name);
     if (LZ4F_isError(rc))
         return corrupt(in, LZ4F_getErrorName(rc));
     in->pos += used;

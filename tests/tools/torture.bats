@@ -27,3 +27,19 @@ setup() {
 @test "random requests: the daemon still answers, within its memory" {
     SEED=1 python3 "$root/tests/torture/requests.py" 3000
 }
+
+@test "no memory for the buffers of liblz4 is not reported as a damaged file" {
+    [ -z "${SANITIZER:-}" ] || skip "a sanitizer has an allocator of its own"
+    local n status ingest=(tsm-ingest -q -j 1 -d data -b db in.lz4)
+    echo 'm v=1 1' | lz4 >in.lz4
+    LD_PRELOAD=$ALLOCFAIL ALLOC_COUNT=count "${ingest[@]}"
+    for n in $(seq "$(<count)"); do
+        rm -rf data
+        status=0
+        LD_PRELOAD=$ALLOCFAIL ALLOC_FAIL_AT=$n "${ingest[@]}" 2>log || status=$?
+        [ "$status" -le 1 ] || { cat log && false; }
+        ! grep -q 'lz4: out of memory' log || break
+    done
+    grep 'lz4: out of memory' log
+    [ "$status" -eq 1 ]
+}
