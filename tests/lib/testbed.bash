@@ -14,7 +14,12 @@ enter_test() {
     export XDG_STATE_HOME=$BATS_TEST_TMPDIR/.state
     cd "$BATS_TEST_TMPDIR" || exit 1
     pids=()
-    [ $# -eq 0 ] || read -ra ports < <(free_ports "$1")
+    [ $# -eq 0 ] || take_ports "$1"
+}
+
+# take_ports N: the port after each one is free too, for raft.
+take_ports() {
+    read -ra ports < <(free_ports "$1" 2)
 }
 
 end_all() {
@@ -95,7 +100,11 @@ spawn() {
 # launch N PROGRAM OPTION…: returns when the server answers, even if it cannot get ready.
 launch() {
     spawn "$@"
-    wait_until curl -s -o /dev/null "$(url "$1")/ping"
+    wait_until listens "$1"
+}
+
+listens() {
+    curl -s -o /dev/null "$(url "$1")/ping"
 }
 
 # ready N… [OPTION…]: tsm-cluster wait for each of these servers; without N, for -H or -d.
