@@ -6,6 +6,7 @@
 #   make test-all     the same for all tests. Both take TESTS='NAME...' (see tests/programs.sh) and LINT=yes
 #   make unit         one suite, without installing; also: make tools, make interop, make page, make lifecycle
 #   make coverage     line coverage by folder, of the quick tests or of TESTS
+#   make explore      search for faults with new seeds for MINUTES (default 30); SEARCHES: see tests/search.sh
 #   make torture  loss of power, kill -9, full disks, no memory, random requests: TORTURE_CUTS, TORTURE_SECONDS,
 #                 TORTURE_REQUESTS; runs of the lifecycle test: TORTURE_RUNS (long)
 #   make bench        compare with influxd, VictoriaMetrics and DuckDB (long)
@@ -24,13 +25,15 @@
 # SANITIZER=address,undefined works with every target. V=1 prints whole commands.
 # WERROR=yes makes each warning in lib and cmd an error.
 
-VERSION = 0.6.0
+VERSION = 0.7.0-dev
 PREFIX ?= /usr/local
 DESTDIR ?=
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX)),,$(PREFIX))/etc
 SANITIZER ?=
 LINT =
 TESTS =
+MINUTES ?= 30
+SEARCHES =
 FUZZ_SECONDS ?= 600
 TORTURE_CUTS ?= 10000
 TORTURE_SECONDS ?= 120
@@ -124,7 +127,7 @@ LIB := $(BUILD)/libtsmkit.a
 .PHONY: all demo test test-all coverage check unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
 	releases lifecycle deb test-deb dist test-dist test-arm64 clean deps-build deps-test deps-torture deps-lint \
 	deps-bench deps-deb deps-check \
-	image deps-rootfs test-compose test-helpers
+	image deps-rootfs test-compose test-helpers explore
 .DELETE_ON_ERROR:
 .SECONDARY:
 
@@ -334,8 +337,8 @@ demo: deps-build
 SUITES = $(or $(TESTS),$(if $(filter test-all,$@),all,quick)) $(if $(filter-out no,$(LINT)),lint)
 list_programs = $(shell SANITIZER=$(SANITIZER) bash tests/programs.sh $(1))
 CHOSEN = $(or $(call list_programs,$(SUITES)),$(error TESTS names no test that can run))
-SLOW = $(filter-out $(call list_programs,quick) unit/% lint,$(CHOSEN))
-TEST_PACKAGES = $(if $(SLOW),deps-test,deps-check) $(if $(filter lint,$(CHOSEN)),deps-lint)
+SLOW = $(filter-out $(call list_programs,quick) unit/% lint:%,$(CHOSEN))
+TEST_PACKAGES = $(if $(SLOW),deps-test,deps-check) $(if $(filter lint:%,$(CHOSEN)),deps-lint)
 UNIT_GOALS = $(foreach p,$(filter unit/%,$(CHOSEN)),$(firstword $(subst :, ,$(p))))
 SLOW_GOALS = $(patsubst sanitized/%,$(FUZZ_BUILD)/unit/%,$(filter sanitized/%,$(SLOW))) \
 	$(if $(filter fuzz growth,$(SLOW)),fuzz-programs) $(if $(filter-out fuzz growth sanitized/%,$(SLOW)),releases)
@@ -372,6 +375,11 @@ torture: deps-torture
 	    $(BUILD)/unit/test_edit releases
 	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) TORTURE_CUTS=$(TORTURE_CUTS) TORTURE_SECONDS=$(TORTURE_SECONDS) \
 	    TORTURE_REQUESTS=$(TORTURE_REQUESTS) TORTURE_RUNS=$(TORTURE_RUNS) bash tests/torture/run.sh
+
+explore: deps-test
+	@$(MAKE) --no-print-directory $(PARALLEL) $(WITH_CCACHE) all test-programs releases \
+	    $(if $(SANITIZER),,fuzz-programs $(addprefix $(FUZZ_BUILD)/unit/test_,power compaction_run select shortcuts))
+	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) bash tests/explore.sh '$(MINUTES)' $(SEARCHES)
 
 bench: deps-bench
 	@$(MAKE) --no-print-directory $(PARALLEL) all $(BENCH_TOOLS:%=$(BUILD)/bench/%)
