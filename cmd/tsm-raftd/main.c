@@ -193,6 +193,7 @@ static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
         .address = own.raft,
         .raft_bind = own.raft_bind,
         .expect = (unsigned)opt.expect,
+        .election_ms = (unsigned)(opt.election_timeout / TSM_MSEC),
         .join = tsm_given(opt.join),
         .map = tsm_given(opt.map),
         .map_only = strcmp(opt.role, "meta") == 0,

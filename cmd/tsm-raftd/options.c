@@ -49,6 +49,7 @@ static struct values defaults = {
     .scrub_interval = 7 * TSM_DAY,
     .subscriptions = "yes",
     .subscriber_timeout = 10 * TSM_SEC,
+    .election_timeout = TSM_SEC,
     .store_timeout = 10 * TSM_MINUTE,
     .replicas = 2,
     .store_io_limit = (uint64_t)100 << 20,
@@ -243,6 +244,9 @@ static const struct tsm_option options[] = {
     {0, "bootstrap-expect", TSM_OPT_COUNT, "N",
      "the N nodes of --join create a group if none of them has one; 0: never (default 0)", "0..16",
      NULL, &opt.expect},
+    {0, "election-timeout", TSM_OPT_DURATION, "TIME",
+     "time without word from the leader before an election may begin (default 1s)", "1s..10s", NULL,
+     &opt.election_timeout},
     {0, "map", TSM_OPT_LIST, "ADDRESS",
      "in a cluster of several groups: members of the metadata group, e.g. a:8086,b:8086; the same "
      "for all nodes",

@@ -16,7 +16,7 @@ struct values {
     int64_t continuous_catch_up;
     int64_t flush_interval, retention_interval, continuous_interval, compact_interval,
         monitor_interval, scrub_interval, future_limit, store_timeout, query_timeout,
-        log_queries_after, subscriber_timeout;
+        log_queries_after, subscriber_timeout, election_timeout;
     uint64_t threads, max_connections, max_body, max_rows, query_memory, request_memory,
         max_queries, max_points, max_series, max_buckets, compact_io_limit, replicas, expect,
         store_io_limit, database_series;

@@ -377,6 +377,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
         .join = opt->join,
         .bind = opt->raft_bind,
         .expect = opt->expect,
+        .election_ms = opt->election_ms,
         .has_data = has_data(n),
         .machine =
             {

@@ -99,7 +99,7 @@ struct tsm_data_node_options {
     int64_t subscriber_timeout;
     /* Of a member of a group (raft/node.h); address NULL, or identity NULL: it has no peers. */
     const char *address, *raft_bind, *join;
-    unsigned expect;
+    unsigned expect, election_ms;
     /* Of a cluster with several groups (cluster/sharding/follower.c): members of the first group, separated
      * by commas; and the URL of this node for other groups and proxies. map NULL: there is one
      * group. */

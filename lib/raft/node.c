@@ -338,6 +338,7 @@ static int open_replica(struct tsm_raft_node *n, struct tsm_err *err)
     struct tsm_replica_options opt = {.log = n->log,
                                       .address = n->address,
                                       .seed = (unsigned)tsm_raft_random(n->fs),
+                                      .election = n->election_ms,
                                       .send = tsm_raft_send,
                                       .stamp = on_stamp,
                                       .fit = tsm_raft_room_fit,
@@ -651,6 +652,7 @@ static struct tsm_raft_node *node_new(const struct tsm_raft_options *opt)
     n->memory = opt->memory;
     n->checkpoint_bytes = opt->checkpoint_bytes;
     n->log_bytes = opt->log_bytes;
+    n->election_ms = opt->election_ms;
     n->machine = opt->machine;
     n->wait = RETRY_MS;
     tsm_raft_join_init(&n->join, opt);

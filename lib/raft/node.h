@@ -98,6 +98,7 @@ struct tsm_raft_options {
         expect;    /* so many of them found a group if none has one (raft/bootstrap.h); 0: never */
     bool has_data; /* the machine is not empty */
     size_t checkpoint_bytes, log_bytes;
+    unsigned election_ms;   /* the election timeout; 0: the default of raft/replica.h */
     uint64_t level, memory; /* for the reports of this member */
     struct tsm_raft_machine machine;
 };

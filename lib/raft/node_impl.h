@@ -100,6 +100,7 @@ struct tsm_raft_node {
     struct tsm_addresses *addresses;
     atomic_bool shut_out; /* it is a copy of a member: it neither speaks nor listens */
     _Atomic size_t checkpoint_bytes, log_bytes;
+    unsigned election_ms;
     struct tsm_raft_machine machine;
     struct tsm_raft_log *log; /* NULL: there is none yet, as the disk takes nothing */
 
