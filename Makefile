@@ -6,7 +6,7 @@
 #   make test-all     the same for all tests. Both take TESTS='NAME...' (see tests/programs.sh) and LINT=yes
 #   make unit         one suite, without installing; also: make tools, make interop, make page, make lifecycle
 #   make coverage     line coverage by folder, of the quick tests or of TESTS
-#   make explore      search for faults with new seeds for MINUTES (default 30); SEARCHES: see tests/search.sh
+#   make explore      search for faults with new seeds for MINUTES (default 30); SEARCHES: see tests/searches.txt
 #   make torture  loss of power, kill -9, full disks, no memory, random requests: TORTURE_CUTS, TORTURE_SECONDS,
 #                 TORTURE_REQUESTS; runs of the lifecycle test: TORTURE_RUNS (long)
 #   make bench        compare with influxd, VictoriaMetrics and DuckDB (long)
@@ -341,6 +341,7 @@ SLOW = $(filter-out $(call list_programs,quick) unit/% lint:%,$(CHOSEN))
 TEST_PACKAGES = $(if $(SLOW),deps-test,deps-check) $(if $(filter lint:%,$(CHOSEN)),deps-lint)
 UNIT_GOALS = $(foreach p,$(filter unit/%,$(CHOSEN)),$(firstword $(subst :, ,$(p))))
 SLOW_GOALS = $(patsubst sanitized/%,$(FUZZ_BUILD)/unit/%,$(filter sanitized/%,$(SLOW))) \
+	$(if $(filter search/%,$(SLOW)),test-programs) \
 	$(if $(filter fuzz growth,$(SLOW)),fuzz-programs) $(if $(filter-out fuzz growth sanitized/%,$(SLOW)),releases)
 
 check: test

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # tests/lint.sh: form, static analysis, and the rules of the house that a compiler does not know. Prints TAP;
 # runs every check, whatever the ones before it found.
-# Arguments: the functions of the checks to run (default: all).
+# Arguments: the functions of the checks to run, or the tier quick or slow (default: all).
 set -u
 cd "$(dirname "$0")/.." || exit 1
 number=0 failed=0 wanted=" $* "
@@ -13,14 +13,16 @@ if in_git=$(git ls-files --error-unmatch tests/lint.sh 2>/dev/null); then
     mapfile -t shell_files < <(git ls-files '*.sh' '*.bats' .ci/run completions scripts)
     mapfile -t man_pages < <(git ls-files 'docs/man/*')
 fi
-WITHOUT_GIT=' analysis no_globals tour '
+WITHOUT_GIT=' analysis no_globals tour time_budget lifecycle_scripts '
+SLOW=' analysis c_lint no_circles no_globals ' # these take minutes, or need the build
 
 # check NAME COMMAND…: the command passes when it exits 0; what it prints is shown when it does not.
 # With status 77 it is skipped, and its last line says why. Status 78: it applies to no file.
 check() {
-    local name=$1 out status
+    local name=$1 tier=quick out status
     shift
-    [[ $wanted == '  ' || $wanted == *" $1 "* ]] || return 0
+    [[ $SLOW != *" $1 "* ]] || tier=slow
+    [[ $wanted == '  ' || $wanted == *" $1 "* || $wanted == *" $tier "* ]] || return 0
     number=$((number + 1))
     if [[ -n $in_git || $WITHOUT_GIT == *" $1 "* ]]; then
         out=$("$@" 2>&1)
@@ -60,7 +62,7 @@ analysis() {
 }
 
 scripts() {
-    shellcheck -x -e SC1091 "${shell_files[@]}"
+    printf '%s\0' "${shell_files[@]}" | xargs -0 -n 8 -P "$(nproc)" shellcheck -x -e SC1091
 }
 
 # new_files LANGUAGE [PATHSPEC…]: sets `files` to those that the baseline had neither there nor in
@@ -301,6 +303,21 @@ tour() {
     done | none
 }
 
+# CI must fit into its time on two cores. A program that tests/times.txt lacks counts as ten seconds.
+time_budget() {
+    SANITIZER='' bash tests/programs.sh all lint | awk -v budget=85 '
+        NR == FNR { cpu[$1] = $3; next }
+        { minutes += ($1 in cpu ? cpu[$1] : 10) / 60 }
+        END {
+            printf "%.1f CPU minutes of %d: move repetitions to make explore\n", minutes, budget
+            exit !minutes || minutes > budget
+        }' tests/times.txt -
+}
+
+lifecycle_scripts() {
+    python3 tests/lifecycle/run.py --check-scripts
+}
+
 check "clang-format has nothing to change" form
 check "cppcheck finds nothing" analysis
 check "shellcheck finds nothing" scripts
@@ -322,5 +339,7 @@ check "the library has no global mutable state" no_globals
 check "manual pages render without warnings" manual
 check "links between documents lead somewhere" links
 check "what docs/design/tour.md names exists" tour
+check "the tests fit into their budget of CPU time" time_budget
+check "each lifecycle operation is in a replayed script" lifecycle_scripts
 echo "1..$number"
 [ $number -gt 0 ] && [ $failed -eq 0 ]

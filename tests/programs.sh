@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # tests/programs.sh NAME...: prints the test programs that the names stand for, each once. A name is
 #   a tier:     quick (or check), slow, all
-#   a suite:    unit, sanitized, tools, daemon, interop, page, fuzz, lifecycle, lint
+#   a suite:    unit, sanitized, tools, daemon, interop, page, fuzz, lifecycle, findings, lint
 #   a program:  as this script prints it. FILE:PART is a part of a file, and FILE alone is all of it.
+#   a search:   search/KIND/NAME:SEED[:SIZE], of tests/searches.txt
 # A bats file with tests that are tagged "quick" has the parts quick and slow.
 # Environment: SANITIZER (not empty: without the suites that bring their own sanitizers).
 set -u -o pipefail
@@ -52,7 +53,7 @@ programs() {
         tests/*) programs "${name#tests/}" || return ;;
         quick | check) quick ;;
         slow) programs all | grep -vxFf <(quick) ;;
-        all) programs unit sanitized tools daemon interop page fuzz lifecycle ;;
+        all) programs unit sanitized tools daemon interop page fuzz lifecycle findings ;;
         unit)
             printf '%s\n' unit/test_*.c | sed 's/\.c$//'
             programs unit/test_world:{groups,clusters,disks,sabotage}
@@ -63,15 +64,18 @@ programs() {
         interop | page) interop_parts "$name"/*.test ;;
         fuzz) [ -n "${SANITIZER-}" ] || printf '%s\n' fuzz growth ;;
         lifecycle)
-            printf 'lifecycle/%s\n' sites clusters {,cluster-}disks networks \
-                upgrade{,-before-last,-0.3.0}
+            printf '%s\n' lifecycle/scripts/*.txt | sed 's|scripts/||; s/\.txt$//'
+            printf '%s\n' lifecycle/upgrade{,-before-last,-0.3.0}
             ;;
         lifecycle/*) programs lifecycle | grep -xF "$name" ;;
         tools/*.bats) [ -f "$name" ] && bats_parts "$name" ;;
         daemon/*.bats) programs daemon | grep -xF "$name" ;;
         */*.test) [ -f "$name" ] && interop_parts "$name" ;;
         tools/*.bats:* | */*.test:*) programs "${name%%:*}" | grep -xF "$name" ;;
-        lint | growth | unit/test_world | unit/test_world:*) echo "$name" ;;
+        findings) sed '/^#/d' findings.txt ;;
+        search/*:*) echo "$name" ;;
+        lint) programs lint:{quick,slow} ;;
+        lint:quick | lint:slow | growth | unit/test_world | unit/test_world:*) echo "$name" ;;
         unit/* | sanitized/*) name=${name%.c} && [ -f "unit/${name#*/}.c" ] && echo "$name" ;;
         *) false ;;
         esac || { echo "tests/programs.sh: no test named '$name'; its argument 'all' lists them" >&2 &&

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# tests/run.sh [NAME...]: runs test programs side by side, and counts. tests/programs.sh explains
-# the names; the default is all. Wall and CPU time of each program go to $BUILD/times.txt.
+# tests/run.sh [--stress] [NAME...]: runs test programs side by side, and counts. tests/programs.sh
+# explains the names; the default is all. --stress pauses daemons now and then (tests/stress.py).
+# Wall and CPU time of each program go to $BUILD/times.txt.
+# tests/run.sh [--stress] --for SECONDS: starts the programs that stdin names, until the time is over.
 # Each program speaks TAP. One that dies, gives fewer results than it planned, or skips without a
 # reason counts as failed. The reports of those that failed are repeated in short at the end. The
 # last line is "N passed, N failed, N skipped". A sanitizer's report or a failed TSM_ASSERT is a
@@ -12,6 +14,8 @@
 set -u
 cd "$(dirname "$0")/.." || exit 1
 : "${BUILD:=$PWD/build}" "${SANITIZER:=}"
+stress=()
+[ "${1-}" != --stress ] || { stress=(python3 tests/stress.py) && shift; }
 cpus=$(($(nproc) < 8 ? $(nproc) : 8))
 least_jobs=${TEST_JOBS:-$cpus} most_jobs=${TEST_JOBS:-$((cpus + 4))}
 if [[ ! $least_jobs =~ ^[1-9][0-9]*$ ]]; then
@@ -20,10 +24,11 @@ if [[ ! $least_jobs =~ ^[1-9][0-9]*$ ]]; then
 fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-export BUILD SANITIZER TEST_PORTS=$work/ports
+export BUILD SANITIZER TEST_PORTS=${TEST_PORTS:-$work/ports}
 # Tests count characters, sort and read messages, so the user's locale must not reach them.
 unset "${!LC_@}" LANGUAGE
 export LANG=C.UTF-8
+export PYTHONHASHSEED=0 # the order of a set must not change what a seed draws
 # Tests start Python thousands of times, and a version manager's wrapper takes longer than they do.
 if [ -x /usr/bin/python3 ]; then
     mkdir "$work/bin" && ln -s /usr/bin/python3 "$work/bin" && PATH=$work/bin:$PATH
@@ -43,19 +48,17 @@ start() {
     *.bats:slow) set -- "${bats[@]}" --filter-tags '!quick' "tests/$file" ;;
     *.test) set -- "tests/$1" ;;
     *.test:*) set -- "tests/$file" "$part" ;;
-    lifecycle/sites) set -- python3 tests/lifecycle/run.py ;;
-    lifecycle/clusters) set -- python3 tests/lifecycle/run.py --clusters --each-once ;;
-    lifecycle/disks) set -- python3 tests/lifecycle/run.py --disks --each-once --pools folder ;;
-    lifecycle/cluster-disks) set -- python3 tests/lifecycle/run.py --disks --each-once --clusters ;;
-    lifecycle/networks) set -- python3 tests/lifecycle/run.py --networks --each-once ;;
     lifecycle/upgrade) set -- "${upgrade[@]}" ;;
     lifecycle/upgrade-*) set -- "${upgrade[@]}" --last "$BUILD/torture/${1#*-}" ;;
-    lint) limit=3600 && set -- bash tests/lint.sh ;;
+    lifecycle/*) set -- python3 tests/lifecycle/run.py --scripts "tests/${1/\///scripts/}.txt" ;;
+    lint:*) limit=3600 && set -- bash tests/lint.sh "$part" ;;
+    search/*) set -- bash tests/search.sh --tap "${1#*/}" ;;
     growth) set -- build-fuzz/growth ;;
     fuzz) set -- bash tests/fuzz/short.sh ;;
     esac
     # A shell's background jobs ignore these two signals, but tests send them.
-    TEST_SKIPS='' timeout $((limit * ${TEST_SLOWDOWN:-1})) env --default-signal=INT,QUIT "$@"
+    TEST_SKIPS='' timeout $((limit * ${TEST_SLOWDOWN:-1})) "${stress[@]}" \
+        env --default-signal=INT,QUIT "$@"
 }
 
 # Prints each "not ok" of a report with the last comments before it, where a seed may be, and with
@@ -130,8 +133,8 @@ run() {
     }
     {
         flock 9 && echo >>"$work/printed"
-        printf '[%*d/%d] ' ${#total} "$(wc -l <"$work/printed")" "$total" && cat "$log"
-    } 9<"$work/list"
+        printf '[%*d%s] ' ${#total} "$(wc -l <"$work/printed")" "${total:+/$total}" && cat "$log"
+    } 9<"$work/counts"
 }
 
 # Prints the programs by their wall time in tests/times.txt. A new one counts as ten seconds.
@@ -157,7 +160,7 @@ wait_for_room() {
             kill -0 "$pid" 2>/dev/null || unset 'running[pid]'
         done
         ((${#running[@]} >= least_jobs)) || return 0
-        read -rt 0.05 <>"$work/never" # sleeps without starting a process
+        sleep 0.05 # not read -t, whose timeout would abort a trap that is running
         ((++ticks % 10 == 0)) || continue
         before=$idle
         read_idle_time
@@ -176,25 +179,35 @@ trap 'interrupt 129' HUP
 trap 'interrupt 130' INT
 trap 'interrupt 143' TERM
 
-[ $# -gt 0 ] || set -- all ${LINT:+lint}
-bash tests/programs.sh "$@" >"$work/list" || exit
-total=$(wc -l <"$work/list")
+# run_all [SECONDS]: runs the programs that stdin names, but starts none after that time.
+run_all() {
+    local program
+    while read -r program && wait_for_room && (($# == 0 || SECONDS < ${1:-0})); do
+        run "$program" &
+        running[$!]=$program started=$((started + 1))
+    done
+    wait
+}
+
 : >"$work/counts"
-echo "running $total test programs, the longest first"
-mkfifo "$work/never"
-running=() # by process id
-for program in $(longest_first); do
-    wait_for_room
-    run "$program" &
-    running[$!]=$program
-done
-wait
-touch "$BUILD/times.txt"
-cut -d ' ' -f 4- "$work/counts" | LC_ALL=C sort -su -k 1,1 -o "$BUILD/times.txt" - "$BUILD/times.txt"
+running=() started=0 total= # running: by process id
+if [ "${1-}" = --for ]; then
+    echo "starting test programs for ${2:?--for needs a number of seconds} s"
+    run_all "$2"
+else
+    [ $# -gt 0 ] || set -- all ${LINT:+lint}
+    bash tests/programs.sh "$@" >"$work/list" || exit
+    total=$(wc -l <"$work/list")
+    echo "running $total test programs, the longest first"
+    run_all < <(longest_first)
+    mkdir -p "$BUILD" && touch "$BUILD/times.txt"
+    cut -d ' ' -f 4- "$work/counts" |
+        LC_ALL=C sort -su -k 1,1 -o "$BUILD/times.txt" - "$BUILD/times.txt"
+fi
 for report in "$work"/*.again; do
     [ ! -e "$report" ] || { echo '---- failed ----' && cut -b -1000 "$report"; }
 done
-awk -v programs="$total" '
+awk -v programs="${total:-$started}" '
     { passed += $1; failed += $2; skipped += $3 }
     END {
         failed += programs - NR

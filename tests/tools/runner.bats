@@ -6,7 +6,7 @@ setup() {
     cd "$BATS_TEST_TMPDIR" || exit 1
     mkdir -p tests/{interop,unit} unit
     touch tests/unit/test_{a,missing}.c
-    cp "$BATS_TEST_DIRNAME"/../{run,programs}.sh tests
+    cp "$BATS_TEST_DIRNAME"/../{run,programs,explore,search}.sh tests
     export BUILD=$PWD
     unset TEST_JOBS
 }
@@ -151,15 +151,56 @@ one_cpu() {
         <(printf '%s\n' {interop,page}/*.test tools/*.bats | sort)
 }
 
-@test "CI adds up its steps, and a step that fails without a count is a failure" {
+@test "CI adds up its steps, counts one that fails without a count, and ends after failed lint" {
     mkdir .ci bin
     cp "$BATS_TEST_DIRNAME/../../.ci/run" .ci
     program bin/make 0 '5 passed, 0 failed, 1 skipped'
+    program tests/lint.sh 0 '1..1\nok 1'
     PATH=$PWD/bin:$PATH run bash .ci/run
-    [[ $status -eq 0 && ${lines[-1]} == '15 passed, 0 failed, 3 skipped' ]]
+    [[ $status -eq 0 && ${lines[-1]} == '16 passed, 0 failed, 3 skipped' ]]
     sed -i "2i [ \$1 != test ] || exit 2" bin/make
     PATH=$PWD/bin:$PATH run bash .ci/run
-    [[ $status -eq 1 && ${lines[-1]} == '10 passed, 1 failed, 2 skipped' ]]
+    [[ $status -eq 1 && ${lines[-1]} == '11 passed, 1 failed, 2 skipped' ]]
+    program tests/lint.sh 1 '1..1\nnot ok 1'
+    PATH=$PWD/bin:$PATH run bash .ci/run
+    [[ $status -eq 1 && ${lines[-1]} == '5 passed, 1 failed, 1 skipped' ]]
+}
+
+@test "the jobs on GitHub together run every test program" {
+    cd "$BATS_TEST_DIRNAME/.."
+    sed -n 's/^ *suites://p' ../.github/workflows/test.yml | tr -d '[],' |
+        xargs bash programs.sh lint:quick | sort | diff - <(bash programs.sh all lint | sort)
+}
+
+# shellcheck disable=SC2016
+@test "explore gives each kind its turn and new seeds, and prints how to repeat a finding" {
+    printf '%s\n' a/{x,y}' 1 echo a $SEED >>ran' 'b/z 7 echo b $SEED $N | tee -a ran; false' \
+        >tests/searches.txt
+    sed -i 's|< <(rounds|& \| head -n 4|' tests/explore.sh
+    TEST_JOBS=1 run bash tests/explore.sh 10
+    [[ $status -eq 1 && ${lines[-1]} == '2 passed, 2 failed, 0 skipped' ]]
+    [[ $output == *search/a/x:* && $output == *search/a/y:* && $(cut -c 1 ran | xargs) == 'a b a b' ]]
+    found=$(sed -n 2p ran)
+    grep -x "$found" findings/*.log
+    grep -om 1 'search/b/z:.*:7' <<<"$output" >tests/findings.txt
+    run bash tests/run.sh findings
+    [[ $status -eq 1 && $(tail -n 1 ran) == "$found" ]]
+    bash tests/explore.sh 10 a
+    [ "$(sort -u ran | wc -l)" -eq 8 ]
+    run bash tests/explore.sh 10 a c
+    [[ $status -eq 2 && $output == *"no search 'c'"* ]]
+    seq -f search/a/x:%.0f inf | timeout 90 bash tests/run.sh --for 1
+}
+
+# shellcheck disable=SC2016
+@test "--stress pauses a test's daemon, and does not wake one that the test has stopped" {
+    cp "$BATS_TEST_DIRNAME/../stress.py" tests
+    cp /bin/bash tsm-raftd
+    mkfifo never
+    script a './tsm-raftd -c "read -t 200 <>never" &
+        is() { timeout 90 sh -c "until grep -qP \"^$1\" /proc/$!/status; do sleep 0.05; done"; }
+        is State:.t; kill -STOP $!; is TracerPid:.0; is State:.T; kill -9 $!'
+    bash tests/run.sh --stress interop
 }
 
 # linter_runs COUNT [OPTION]: after one more request, the linter has run so often.

@@ -15,6 +15,12 @@ step() {
     "$@" || { echo "failed: $name"; failed=1; }
 }
 
+# search NAME:SEED:SIZE...: of tests/searches.txt, which `make explore` runs with new seeds.
+search() {
+    local one
+    for one; do step "$one" bash tests/search.sh "$one"; done
+}
+
 # The simulations have a clock of their own, so they can take the time that the other steps leave.
 # simulate PROGRAM FROM TO: with the seeds from 1000 + FROM up to 1000 + TO.
 simulate() {
@@ -34,41 +40,29 @@ done
 DAMAGE=1 simulate test_world "$TORTURE_CUTS" $((TORTURE_CUTS * 11 / 10))
 trap 'kill "${!simulations[@]}"; exit 1' INT TERM
 
-step "loss of power" "$BUILD/torture/cuts" "$TORTURE_CUTS"
-step "failures of calls by chance" "$BUILD/torture/cuts" --faults "$TORTURE_CUTS"
-step "failures of every call" "$BUILD/torture/cuts" --every 1 4
-step "edits that are stopped or disturbed" env EDIT_SEEDS=$((TORTURE_CUTS / 1000 + 1)) \
-    "$BUILD/unit/test_edit"
-step "kill -9" python3 tests/torture/kill.py "$TORTURE_SECONDS"
-step "kill -9 of the daemon" python3 tests/torture/raftd.py "$TORTURE_SECONDS"
-step "a group under writers" python3 tests/torture/group.py "$TORTURE_SECONDS"
+search torture/{power,calls}:1:"$TORTURE_CUTS" torture/every-call:1:4
+search torture/edits:1:$((TORTURE_CUTS / 1000 + 1))
+search torture/{kill,daemon,group}:1:"$TORTURE_SECONDS"
 for release in last before-last; do
     step "a group that is upgraded from the $release release" \
         env OLD="$BUILD/torture/$release/tsm-raftd" python3 tests/torture/group.py "$TORTURE_SECONDS"
 done
-step "random queries to a follower" tests/interop/differential.py --group 4000 1 100
-step "random queries to aged directories" tests/interop/differential.py --aged 10000 1 250
+search queries/follower:1:4000 queries/aged:1:10000
 step "stores that die" python3 tests/torture/stores.py
-step "operations and mistakes" python3 tests/lifecycle/run.py --seed 2 --runs "${TORTURE_RUNS:-300}"
-step "the same in clusters" python3 tests/lifecycle/run.py --clusters --runs "${TORTURE_RUNS:-200}"
-step "machines that go silent" \
-    python3 tests/lifecycle/run.py --networks --runs "${TORTURE_RUNS:-30}"
-disks=(python3 tests/lifecycle/run.py --disks)
-step "a group with damaged disks" "${disks[@]}" --sites group --pools folder --runs "${TORTURE_RUNS:-100}"
-step "damaged disks at all sites" "${disks[@]}" --seed 2 --runs "${TORTURE_RUNS:-54}"
-step "damaged disks in clusters" "${disks[@]}" --clusters --runs "${TORTURE_RUNS:-20}"
+search "lifecycle/sites:2:${TORTURE_RUNS:-300}" "lifecycle/clusters:1:${TORTURE_RUNS:-200}"
+search "lifecycle/networks:1:${TORTURE_RUNS:-30}" "lifecycle/group-disks:1:${TORTURE_RUNS:-100}"
+search "lifecycle/disks:2:${TORTURE_RUNS:-54}" "lifecycle/cluster-disks:1:${TORTURE_RUNS:-20}"
 for disk in bindfs seconds; do
     step "operations on other file systems: $disk, exFAT" \
         bash tests/torture/file_systems.sh $disk --runs "${TORTURE_RUNS:-60}"
 done
-step "operations after the before-last release" \
-    python3 tests/lifecycle/run.py --last "$BUILD/torture/before-last"
+search lifecycle/before-last:1:60
 for release in last before-last; do
     step "upgrades of a cluster from the $release release" \
         python3 tests/lifecycle/upgrade.py --last "$BUILD/torture/$release"
 done
 step "tools, a group and a spool on FUSE and exFAT" unshare -m bats tests/torture/mounts.bats
-step "random requests" python3 tests/torture/requests.py "$TORTURE_REQUESTS"
+search "torture/requests:1:$TORTURE_REQUESTS"
 step "formats and queries on arm64" make --no-print-directory test-arm64
 # A sanitizer has an allocator of its own.
 [ -n "$SANITIZER" ] || step "no memory" python3 tests/torture/alloc.py 1 "$TORTURE_SECONDS"

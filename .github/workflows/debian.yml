@@ -1,0 +1,43 @@
+# Runs a command for the other workflows, in Debian 12 and with the caches of its last run.
+name: debian
+on:
+  workflow_call:
+    inputs:
+      command:
+        type: string
+        required: true
+permissions:
+  contents: read
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: debian:12
+      # The tests make namespaces and mounts, and need a first process that collects orphans.
+      options: --privileged --init
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make zstd
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # The upgrade tests build earlier releases.
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/ccache
+            ~/.cache/tsmkit
+          key: ${{ inputs.command }}/${{ github.sha }}
+          restore-keys: ${{ inputs.command }}/
+      - run: git config --system safe.directory "$PWD" && ${{ inputs.command }}
+        env:
+          CCACHE_MAXSIZE: 1G
+      - if: failure() && github.workflow == 'explore'
+        uses: actions/upload-artifact@v4
+        with:
+          name: findings
+          path: build*/findings
