@@ -44,38 +44,45 @@ start_group() {
     formed
 }
 
-# formed: waits until the nodes in $members are ready, and all of them vote.
+# formed: waits until the nodes in $members are ready, all of them vote, and the group is healthy.
 formed() {
     local _nodes
     read -ra _nodes <<<"${members:-0 1 2}"
-    ready "${_nodes[@]}" --voters ${#_nodes[@]}
+    ready "${_nodes[@]}" --voters ${#_nodes[@]} || return
+    wait_until group_status "${_nodes[0]}" \
+        ".state == \"healthy\" and (.members | length) == ${#_nodes[@]}" >/dev/null
 }
 
 # group_status N FILTER: the status at node N, through jq. Fails if the result is empty or false.
 group_status() {
-    "$BUILD/tsm-cluster" -d "node$1" -f json status 2>/dev/null | jq -er "$2" | grep .
+    "$BUILD/tsm-cluster" -d "node$1" -f json status 2>/dev/null | jq -r "($2) // empty" | grep .
 }
 
-# leader [N]: prints the number of the leader, as soon as node N (default 0) knows one.
+# leader [N]: waits until node N (default 0) knows a leader that confirms it, and prints its number.
 leader() {
+    wait_until confirmed_leader "${1:-0}"
+}
+
+confirmed_leader() {
     local _n _address
-    _address=$(wait_until group_status "${1:-0}" '.members[] | select(.leader).address') || return
+    _address=$(group_status "$1" '.members[] | select(.leader).address') || return
     for _n in "${!ports[@]}"; do
-        [ "$(raft "$_n")" != "$_address" ] || { echo "$_n" && return; }
+        [ "$(raft "$_n")" = "$_address" ] || continue
+        group_status "$_n" 'any(.members[]; .self and .leader)' >/dev/null && echo "$_n" && return
     done
-    give_up "a known leader, not $_address"
+    return 1
 }
 
 # all_applied [N…]: waits until these nodes (default $members) have applied every entry that any of
 # them knows to be committed. With the leader among them, that includes each acknowledged change.
 all_applied() {
-    local _n _known _index=0 _nodes=${*:-${members:-0 1 2}}
-    for _n in $_nodes; do
-        _known=$(wait_until group_status "$_n" '.committed // empty') || return
+    local _n _known _index=0 _list=${*:-${members:-0 1 2}}
+    for _n in $_list; do
+        _known=$(wait_until group_status "$_n" .committed) || return
         ((_known <= _index)) || _index=$_known
     done
-    for _n in $_nodes; do
-        wait_until group_status "$_n" ".members[] |
-            select(.address == \"$(raft "$_n")\" and .applied >= $_index)" >/dev/null || return
+    for _n in $_list; do
+        wait_until group_status "$_n" "any(.members[]; .self and .applied >= $_index)" \
+            >/dev/null || return
     done
 }

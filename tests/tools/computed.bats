@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/computed.bats: expressions in aggregates and selectors, least() and greatest().
-# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids, for group.bash
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids
 bats_require_minimum_version 1.5.0
 
 load statements

@@ -1,20 +1,12 @@
 #!/usr/bin/env bats
 # tests/tools/continuous.bats: continuous queries of tsm-raftd after failovers, restarts and errors.
-# shellcheck disable=SC2030,SC2031,SC2154,SC2317 # each test has its own pids; group.bash has the rest
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154,SC2317 # each test has its own pids
 bats_require_minimum_version 1.5.0
 
 load group
 
 COUNT='CREATE CONTINUOUS QUERY c ON x BEGIN SELECT count(v) INTO sums FROM m GROUP BY time(1s) END'
-
-# alone N OPTION…: a daemon without peers.
-alone() {
-    launch "$1" tsm-raftd -d "node$1" --backup-bind none --continuous-interval 100ms "${@:2}"
-}
-
-succeeds() {
-    [ "$(ask_all "$@")" = '{"results":[{"statement_id":0}]}' ]
-}
+node_options=(--continuous-interval 100ms)
 
 # fill N [STEP]: a point in every STEP-th second, from a minute ago until in four minutes.
 fill() {
@@ -53,7 +45,7 @@ is_complete() {
 
 create() {
     began=$EPOCHSECONDS
-    succeeds "$1" "${2-$COUNT}"
+    must "$1" "${2-$COUNT}"
     created=$EPOCHSECONDS
 }
 
@@ -61,20 +53,16 @@ metric() {
     curl -s "$(url "$1")/metrics" | awk -v name="tsmkit_$2" '$1 == name { print $2 }'
 }
 
-has_level() {
-    [ "$(metric "$1" raft_level)" -ge 3 ]
-}
-
 has_failed() {
     [ "$(metric "$1" continuous_failures_total)" -ge "$2" ]
 }
 
 @test "a new leader computes the intervals of the time without one" {
+    node_options=()
     start_group
-    wait_until has_level 0
-    succeeds 0 'CREATE DATABASE x'
+    must 0 'CREATE DATABASE x'
     fill 0
-    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    retry cluster lead "$(raft 0)"
     create 0
     wait_until reaches 0 "$created"
     wait_until reaches 1 "$created"
@@ -84,35 +72,35 @@ has_failed() {
     stop 2 # it will start from a snapshot
     crash 0
     pause 3
-    start 2
+    spawn_member 2
     is_complete 1
 }
 
 @test "a daemon goes on after a kill and after a stop, with the points of an uninterrupted run" {
-    alone 0
-    succeeds 0 'CREATE DATABASE x'
+    start_node 0
+    must 0 'CREATE DATABASE x'
     fill 0 2 # one statement over a gap would count 0 in the other seconds
     create 0
     crash 0
     pause 4
-    alone 0
+    start_node 0
     is_complete 0 2
     stop 0
     pause 4
-    alone 0
+    start_node 0
     is_complete 0 2
     [ "$(metric 0 continuous_skipped_intervals_total)" = 0 ]
 }
 
 @test "intervals beyond the limit are named and counted" {
-    alone 0
-    succeeds 0 'CREATE DATABASE x'
+    start_node 0
+    must 0 'CREATE DATABASE x'
     fill 0
     create 0
     wait_until reaches 0 "$created"
     stop 0
     pause 6
-    alone 0 --continuous-catch-up 1s
+    start_node 0 --continuous-catch-up 1s
     wait_until reaches 0 "$EPOCHSECONDS"
     results 0 >found
     seq "$(head -n 1 found)" "$(tail -n 1 found)" | grep -vxFf found >missing
@@ -122,27 +110,28 @@ has_failed() {
 }
 
 @test "a query that is created again starts afresh, and one that is repeated does not" {
-    alone 0 --continuous-interval 0s
-    succeeds 0 'CREATE DATABASE x'
+    start_node 0 --continuous-interval 0s
+    must 0 'CREATE DATABASE x'
     fill 0
-    succeeds 0 "$COUNT"
+    must 0 "$COUNT"
     pause 2
-    succeeds 0 'DROP CONTINUOUS QUERY c ON x'
+    must 0 'DROP CONTINUOUS QUERY c ON x'
     create 0
     pause 2
-    succeeds 0 "$COUNT"
+    must 0 "$COUNT"
     crash 0
-    alone 0
+    start_node 0
     is_complete 0
 }
 
 @test "a query that cannot succeed is logged twice, and holds up no other" {
-    alone 0
-    succeeds 0 'CREATE DATABASE x'
+    start_node 0
+    must 0 'CREATE DATABASE x'
     fill 0
-    succeeds 0 'CREATE RETENTION POLICY gone ON x DURATION INF REPLICATION 1'
-    succeeds 0 'CREATE CONTINUOUS QUERY bad ON x BEGIN SELECT count(v) INTO gone.n FROM m GROUP BY time(1s) END'
-    succeeds 0 'DROP RETENTION POLICY gone ON x'
+    must 0 'CREATE RETENTION POLICY gone ON x DURATION INF REPLICATION 1'
+    must 0 'CREATE CONTINUOUS QUERY bad ON x
+        BEGIN SELECT count(v) INTO gone.n FROM m GROUP BY time(1s) END'
+    must 0 'DROP RETENTION POLICY gone ON x'
     create 0
     has_given_up() { [ "$(metric 0 continuous_skipped_intervals_total)" -ge 6 ]; }
     wait_until has_given_up
@@ -152,11 +141,11 @@ has_failed() {
 }
 
 @test "runs wait for a group that is down, also if the first group has no points" {
-    alone 0 --map "$(url 0)" --role meta
-    alone 1 --map "$(url 0)"
+    start_node 0 --map "$(url 0)" --role meta
+    start_node 1 --map "$(url 0)"
     ready 1 0 --groups 1
-    succeeds 1 'CREATE DATABASE x'
-    tsm-cluster -H "$(url 0)" place x.m 1
+    must 1 'CREATE DATABASE x'
+    cluster place x.m 1
     fill 1
     create 1
     wait_until reaches 1 "$created"
@@ -164,7 +153,7 @@ has_failed() {
     wait_until has_failed 0 1
     pause 7 # longer than any error is repeated
     wait_until has_failed 0 2
-    alone 1 --map "$(url 0)"
+    start_node 1 --map "$(url 0)"
     is_complete 1
     [ "$(metric 0 continuous_skipped_intervals_total)" = 0 ]
     [ "$(grep -c 'will be repeated' log0)" = 1 ]
@@ -175,12 +164,12 @@ shifted() {
     [ -z "${SANITIZER:-}" ] || skip "a sanitizer wants to be loaded first"
     cc -shared -fPIC -o clock.so "$root/tests/tools/clock.c" || skip "no compiler"
     echo "$2" >offset
-    CLOCK_OFFSET=$PWD/offset LD_PRELOAD=$PWD/clock.so alone "$1" "${@:3}"
+    CLOCK_OFFSET=$PWD/offset LD_PRELOAD=$PWD/clock.so start_node "$1" "${@:3}"
 }
 
 @test "intervals that pass while the clock is a year ahead are computed when it is set back" {
     shifted 0 0 --continuous-catch-up 30s
-    succeeds 0 'CREATE DATABASE x'
+    must 0 'CREATE DATABASE x'
     fill 0
     create 0
     wait_until reaches 0 "$created"
@@ -195,7 +184,7 @@ shifted() {
 
 @test "intervals whose source has expired meanwhile are named" {
     shifted 0 0
-    succeeds 0 'CREATE DATABASE x WITH DURATION 1h SHARD DURATION 1h'
+    must 0 'CREATE DATABASE x WITH DURATION 1h SHARD DURATION 1h'
     create 0 "${COUNT/1s/1m}"
     stop 0
     shifted 0 14400

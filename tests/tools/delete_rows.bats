@@ -1,12 +1,16 @@
 #!/usr/bin/env bats
 # tests/tools/delete_rows.bats: DELETE with a condition on fields, and DROP FIELD: names, errors,
 # counts and limits. tests/interop/delete_rows.test compares their results with a model.
-# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids, for group.bash
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids
 bats_require_minimum_version 1.5.0
 
-load group
+load ../lib/testbed
 
 WEEK=604800
+
+setup() {
+    enter_test 1
+}
 
 put() {
     tsm-ingest -q -d data -b x --precision s

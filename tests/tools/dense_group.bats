@@ -5,34 +5,16 @@ bats_require_minimum_version 1.5.0
 load group
 load dense
 
-OPTIONS=(--backup-bind none --memory 64M --flush-interval 100ms --compact-interval 200ms)
+node_options=(--memory 64M --flush-interval 100ms --compact-interval 200ms)
 
-member() {
-    start "$1" "${OPTIONS[@]}" "${@:2}"
-}
-
-join() {
-    member "$1" --join "$(raft 0)" "${@:2}"
-}
-
-three() {
-    member 0
-    join 1
-    join 2
-    formed
-}
-
-# put N FIRST COUNT OPTION…
-put() {
+# put_rows N FIRST COUNT OPTION…
+put_rows() {
     rows "$2" "$3" | tsm-ingest -q -H "$(url "$1")" -b x "${@:4}"
 }
 
 # choose STATUS N FILES OPTION…: the response is in the file `body`.
 choose() {
-    local got
-    got=$(curl -sS -m 60 -o body -w '%{http_code}' -X POST "$(url "$2")/cluster/dense?files=$3" "${@:4}")
-    echo "$got $(cat body)"
-    [ "$got" = "$1" ]
+    gives "$1" "$2" "cluster/dense?files=$3" -X POST "${@:4}"
 }
 
 # each CHECK N…: of the directories of these members.
@@ -65,30 +47,30 @@ has_rows() {
 }
 
 dense_three() {
-    three
+    start_group
     choose 204 0 all
-    put 0 0 7000
+    put_rows 0 0 7000
     wait_until each only_dense 0 1 2
     wait_until compgen -G 'node2/data/x/autogen/2/*.tsm'
 }
 
 @test "the choice at one member holds for all, and their files are equal" {
-    three
-    put 0 0 7000
+    start_group
+    put_rows 0 0 7000
     wait_until each only_tsm 0 1 2
     each unguarded 0 1 2
     tsm-compact -q -d node1 --cold 0 --dense all
     wait_until each guarded 0 1 2
-    put 2 7000 6000
+    put_rows 2 7000 6000
     settled() {
         retry tsm-compact -q -d node2 --cold 0 || return 98
         only_dense node0 && same_files 0 1 2
     }
     wait_until settled
     crash 0 1 2
-    for n in 0 1 2; do member $n; done
+    for n in 0 1 2; do spawn_member $n; done
     wait_until status_is 0 0
-    put 1 13000 6000
+    put_rows 1 13000 6000
     wait_until compgen -G 'node1/data/x/autogen/4/*.tsm'
     wait_until only_dense node1
     wait_until same_files 0 1 2
@@ -97,24 +79,24 @@ dense_three() {
 
 @test "a member of release 0.3.0 keeps the group from dense files until it is upgraded" {
     need_release 0.3.0
-    PATH=$old:$PATH member 0
-    join 1 --dense all
-    join 2
+    PATH=$old:$PATH spawn_member 0
+    spawn_member 1 --join "$(raft 0)" --dense all
+    spawn_member 2 --join "$(raft 0)"
     wait_until status_is 1 0
-    put 1 0 100
+    put_rows 1 0 100
     choose 400 2 cold
     grep 'upgrade all members' body
     run -1 tsm-compact -d node2 --cold 0 --dense all
     [[ $output == *'upgrade all members'* ]]
-    run -1 put 0 0 1 --dense all
+    run -1 put_rows 0 0 1 --dense all
     [[ $output == *'too old for dense files'* ]]
     wait_until grep -q 'dense all waits' log1
     wait_until each only_tsm 0 1 2
     each unguarded 0 1 2
     stop 0
-    member 0
+    spawn_member 0
     wait_until each guarded 0 1 2
-    put 0 100 100
+    put_rows 0 100 100
     wait_until has_formats node0 '[1-9] *'
     wait_until has_rows 0 200
 }
@@ -122,23 +104,19 @@ dense_three() {
 @test "a node of release 0.3.0 gets no files from a group with dense files" {
     need_release 0.3.0
     dense_three
-    PATH=$old:$PATH join 3
+    PATH=$old:$PATH spawn_member 3 --join "$(raft 0)"
     wait_until grep -q 'install a newer one' log3
-    put 0 7000 100
+    put_rows 0 7000 100
     wait_until has_rows 1 7100
     [ -z "$(find node3 -name '*.tsm')" ]
 }
 
 @test "a store of release 0.3.0 and dense files exclude each other until it is upgraded" {
     need_release 0.3.0
-    store() {
-        tsm-raftd --role store -d store --bind "127.0.0.1:${ports[2]}" --cluster-key key 2>>log2 3>&- &
-        pids[2]=$!
-        wait_until curl -sf "$(url 2)/ping"
-    }
+    store() { launch 2 tsm-raftd --role store -d store --cluster-key key; }
     add() { tsm-cluster -H "$(url "$1")" store add "$(url 2)"; }
-    member 0
-    member 1 --dense cold # another group
+    spawn_member 0
+    spawn_member 1 --dense cold # another group
     PATH=$old:$PATH store
     ready 0
     add 0
@@ -155,8 +133,8 @@ dense_three() {
 }
 
 @test "a stopped member does not choose dense files alone" {
-    three
-    put 0 0 100
+    start_group
+    put_rows 0 0 100
     wait_until only_tsm node2
     stop 2
     sums node2 >before
@@ -168,18 +146,18 @@ dense_three() {
 }
 
 @test "a new member gets dense files, the guard and the choice by a snapshot" {
-    member 0 --dense all
+    spawn_member 0 --dense all
     wait_until guarded node0
-    put 0 0 7000
+    put_rows 0 0 7000
     stop 0
-    member 0
-    join 1
+    spawn_member 0
+    spawn_member 1 --join "$(raft 0)"
     wait_until same_files 0 1
     wait_until grep 'has the files of another member' log1
     wait_until only_dense node1
     guarded node1
     wait_until has_rows 1 7000
-    put 1 7000 6000
+    put_rows 1 7000 6000
     wait_until compgen -G 'node1/data/x/autogen/3/*.tsm'
     wait_until only_dense node1
     wait_until same_files 0 1
@@ -192,7 +170,7 @@ dense_three() {
     wait_until each unguarded 0 1
     wait_until each only_tsm 0 1
     guarded node2
-    member 2
+    spawn_member 2
     wait_until unguarded node2
     wait_until only_tsm node2
     wait_until same_files 0 1 2
@@ -201,47 +179,42 @@ dense_three() {
 
 @test "a proxy of release 0.3.0 goes on in front of dense files" {
     need_release 0.3.0
-    member 0 --map "$(url 0)"
+    spawn_member 0 --map "$(url 0)"
     ready 0
     tsm-query -H "$(url 0)" 'CREATE DATABASE x'
-    proxy() {
-        spawn 1 "$old/tsm-proxy" -d spool --cluster "$(url 0)"
-    }
-    proxy
-    put 1 0 100
+    PATH=$old:$PATH start_proxy 1
+    put_rows 1 0 100
     choose 204 0 all
-    put 1 100 6900
+    put_rows 1 100 6900
     wait_until has_rows 1 7000
     stop 1
-    proxy
-    put 1 7000 6000
+    PATH=$old:$PATH start_proxy 1
+    put_rows 1 7000 6000
     wait_until has_rows 1 13000
     wait_until has_formats node0 '[2-9] *'
     run ! grep -E 'malformed|neither a seal' log1
 }
 
 @test "a measurement moves from a group with dense files to one without, and back" {
-    for n in 0 1; do
-        launch $n tsm-raftd -d "node$n" --map "$(url 0)" "${OPTIONS[@]}"
-    done
+    for n in 0 1; do start_node $n --map "$(url 0)"; done
     ready 0 1 --groups 2
     tsm-query -H "$(url 0)" 'CREATE DATABASE x'
-    tsm-cluster -H "$(url 0)" place x.other 2
-    tsm-cluster -H "$(url 0)" place x.m 1
+    cluster place x.other 2
+    cluster place x.m 1
     choose 204 0 all
-    put 0 0 7000
+    put_rows 0 0 7000
     wait_until only_dense node0
-    tsm-cluster -H "$(url 0)" move x.m 2
+    cluster move x.m 2
     wait_until has_rows 1 7000
     wait_until only_tsm node1
     unguarded node1
-    tsm-cluster -H "$(url 0)" move x.m 1
+    cluster move x.m 1
     wait_until has_rows 0 7000
     guarded node0
 }
 
 @test "only an administrator chooses, by POST, and the guard stays while files are dense" {
-    member 0 --auth
+    spawn_member 0 --auth
     as() { curl -sSf -u "$1:secret" "$(url 0)/query" --data-urlencode "q=$2"; }
     ready -d node0
     as '' "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES"
@@ -250,12 +223,12 @@ dense_three() {
     choose 403 0 all -u ann:secret
     choose 405 0 all -u root:secret -X GET
     choose 400 0 some -u root:secret
-    TSM_PASSWORD=secret run -1 put 0 0 1 -u ann --dense all
+    TSM_PASSWORD=secret run -1 put_rows 0 0 1 -u ann --dense all
     unguarded node0
     login=root:secret ready 0
     choose 204 0 all -u root:secret
     guarded node0
-    TSM_PASSWORD=secret put 0 0 100 -u ann
+    TSM_PASSWORD=secret put_rows 0 0 100 -u ann
     wait_until only_dense node0
     choose 403 0 none -u ann:secret
     choose 204 0 off -u root:secret

@@ -248,12 +248,12 @@ stops() {
 }
 
 @test "through a proxy, over a split measurement; not while a group is down" {
-    cluster
+    start_cluster --continuous-interval 100ms
     TSM_HOST=$(url 2)
     export TSM_HOST
     q 'CREATE DATABASE x WITH SHARD DURATION 1d NAME autogen'
-    retry tsm-cluster -H "$(url 0)" place x.m --by h
-    retry tsm-cluster -H "$(url 0)" place x.n 2
+    retry cluster place x.m --by h
+    retry cluster place x.n 2
     sample
     points "n v=\"a\" $((T + 86400))"
     downsample x 30d

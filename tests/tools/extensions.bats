@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/extensions.bats: the forms of docs/extensions.md: errors, names, continuous queries,
 # deletes and rights.
-# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids, for group.bash
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids
 bats_require_minimum_version 1.5.0
 
 load statements

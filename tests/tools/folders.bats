@@ -142,7 +142,7 @@ put_back() {
     ingest x 1
     [ "$(values x)" = 1 ]
     for i in 0 1 2; do
-        has_points "$i" 1 # a strong read, so the member has caught up
+        counts "$i" 1 # a strong read, so the member has caught up
         [[ $(ask_all "$i" 'SHOW SHARDS') == *'[[1,"x","autogen"'* ]]
     done
     tsm-inspect export node0/raft/found/data/1.unknown-* | grep value=8i
@@ -157,29 +157,29 @@ put_back() {
     for i in 0 1 2; do crash "$i"; done
     mkdir -p node0/data/x/autogen/1
     cp flushed/data/x/autogen/1/*.tsm node0/data/x/autogen/1
-    start 0
+    spawn_member 0
     wait_until answers 0
     crash 0
-    start 0
+    spawn_member 0
     wait_until answers 0
-    start 1
-    start 2
+    spawn_member 1
+    spawn_member 2
     ready 0 1 2 --voters 3
     [ "$(values x)" = 1 ]
     run -1 grep 'unknown to meta.db' log0
 }
 
 @test "a new member keeps the fetched shards that are newer than the snapshot" {
-    start 0
+    spawn_member 0
     ready 0
     ingest x 1
     stop 0
     mkdir -p node0/raft/checkpoint.tmp/blocked # Flushes go on, but the snapshot stays.
-    start 0 --flush-interval 1s
+    spawn_member 0 --flush-interval 1s
     wait_until answers 0
     wait_until write_point 0 1000000000000000
     wait_until compgen -G 'node0/data/x/autogen/2/*.tsm'
-    start 1 --join "$(raft 0)"
+    spawn_member 1 --join "$(raft 0)"
     wait_until grep 'has the files of another member' log1
     rm -r node0/raft/checkpoint.tmp
     ready 1
@@ -246,22 +246,18 @@ put_back() {
     done
 }
 
-has_points() {
-    [ "$(count "$1")" = "$2" ]
-}
-
 @test "a member with peers takes the catalog of its log" {
     ingest x 1
     start_group
     write_point 0 2
     crash 2 # before any snapshot
     rm -r node2/meta
-    start 2
-    wait_until has_points 2 2
+    spawn_member 2
+    wait_until counts 2 2
     stop 2
     spoil node2/meta/meta.db 20
-    start 2
-    wait_until has_points 2 2
+    spawn_member 2
+    wait_until counts 2 2
     [ "$(grep -c 'takes the catalog of its log' log2)" = 2 ]
     [ -s node2/meta/meta.db.bad ]
 }
@@ -382,8 +378,8 @@ unpack_in_place() {
     done
 }
 
-@test "so is a copy from the last release" {
-    need_release last
+@test "so is a copy from release 0.5.0" {
+    need_release 0.5.0
     for end in stop crash; do
         rm -rf node0
         PATH=$old:$PATH ingest x 1

@@ -4,13 +4,13 @@
 
 load group
 
-# gives STATUS N OPTION…: a query that reads the block.
-gives() {
-    [ "$(curl -s -o body -w '%{http_code}' "$(url "$2")/query?db=x" -d 'q=SELECT+value+FROM+m' "${@:3}")" = "$1" ]
+# reads STATUS N OPTION…: a query that reads the block.
+reads() {
+    gives "$1" "$2" 'query?db=x' -d 'q=SELECT+value+FROM+m' "${@:3}"
 }
 
 answers() {
-    gives 200 "$1" && grep ',7]]' body
+    reads 200 "$1" && grep ',7]]' body
 }
 
 # spoil N…: the block of the only data file.
@@ -26,18 +26,12 @@ all_answer() {
     answers 0 && answers 1 && answers 2
 }
 
-all_in_map() {
-    [ "$(tsm-cluster -H "$(url 0)" groups | grep -o http:// | wc -l)" = 3 ]
-}
-
 @test "damage gets 503, a proxy asks the next member, and a repair beside one serves all" {
-    options=(--backup-bind none --map "$(url 0)")
-    start_group "${options[@]}"
-    ask_all 0 'CREATE DATABASE x'
+    start_group --map "$(url 0)"
+    must 0 'CREATE DATABASE x'
     write_point 0 7
-    wait_until all_in_map
-    tsm-proxy -d proxy --bind "127.0.0.1:${ports[3]}" --cluster "$(url 0)" 2>>log3 3>&- &
-    pids[3]=$!
+    ready 0 --groups 1 --voters 3
+    start_proxy 3
     wait_until answers 3
     wait_until all_answer
     for n in 0 1 2; do
@@ -51,19 +45,19 @@ all_in_map() {
     wait_until all_answer
 
     spoil 0 1 2
-    gives 503 0 -d chunked=true
-    gives 503 1 -H 'Accept: application/x-tsm-rows'
-    gives 503 2
+    reads 503 0 -d chunked=true
+    reads 503 1 -H 'Accept: application/x-tsm-rows'
+    reads 503 2
     tsm-inspect repair --from saved node1
     wait_until all_answer
 
     kill -STOP "${pids[@]}" # so that no member fetches the file in between
     rm node?/data/x/autogen/*/*.tsm
     kill -CONT "${pids[@]}"
-    wait_until gives 503 1
+    wait_until reads 503 1
     run tsm-inspect repair --accept-loss node1
     [ "$status" = 5 ]
     for n in 0 1 2; do
-        wait_until gives 200 "$n"
+        wait_until reads 200 "$n"
     done
 }

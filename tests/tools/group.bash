@@ -1,43 +1,23 @@
-# tests/tools/group.bash: groups of tsm-raftd for group.bats and group_faults.bats.
+# tests/tools/group.bash: the set-up of tests with a group, and their points in x.m.
 # shellcheck shell=bash disable=SC2034,SC2154
-load ../lib/testbed
+load ../lib/cluster
 
 setup() {
     enter_test 8
     head -c 32 /dev/urandom | base64 >key
+    # An election fails the requests under way, so a short pause of the leader must not start one.
+    # Tests of the failover itself unset this. Releases up to 0.6.0 ignore it.
+    export TSM_RAFTD_ELECTION_TIMEOUT=3s
 }
 
-raft() {
-    echo "127.0.0.1:${ports[$1 + 4]}"
-}
-
-# start N OPTION…: node N, from 0.
-start() {
-    spawn "$1" tsm-raftd -d "node$1" --raft-address "$(raft "$1")" --cluster-key key "${@:2}"
-}
-
-# formed: nodes 0 to 2 are ready, and their group is healthy.
-formed() {
-    ready 0 1 2 --voters 3
-    wait_until status_is 0 0
-}
-
-# start_group OPTION…
-start_group() {
-    start 0 "$@"
-    start 1 "$@" --join "$(raft 0)"
-    start 2 "$@" --join "$(raft 0)"
-    formed
-}
-
-# start_mixed_group STARTER OPTION…: node 2 runs the release in $old, and node 0 leads. The old node
+# start_mixed_group OPTION…: node 2 runs the release in $old, and node 0 leads. The old node
 # must found the group: new ones would raise the feature version, and then it could not join.
 start_mixed_group() {
-    PATH=$old:$PATH "$1" 2 "${@:2}"
-    "$1" 0 "${@:2}" --join "$(raft 2)"
-    "$1" 1 "${@:2}" --join "$(raft 2)"
+    PATH=$old:$PATH spawn_member 2 "$@"
+    spawn_member 0 "$@" --join "$(raft 2)"
+    spawn_member 1 "$@" --join "$(raft 2)"
     formed
-    retry tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    retry cluster lead "$(raft 0)"
     formed
 }
 
@@ -48,15 +28,43 @@ status_is() {
     [ "$status" -eq "$2" ] && [ "$(grep -c '127.0.0.1:' table)" -eq 3 ]
 }
 
+# is_marked N MEMBER TEXT: node N calls its group degraded, and says this of the member.
+is_marked() {
+    status_is "$1" 3 && grep "$(raft "$2") .*$3" table
+}
+
+# responds STATUS N PATH PATTERN CURL_OPTION…
+responds() {
+    gives "${@:1:3}" "${@:5}" && grep -q "$4" body
+}
+
+# write_point N VALUE CURL_OPTION…: the value is also the time. The file `code` gets the status.
 write_point() {
-    curl -s -o body -w '%{http_code}' --data-binary "m value=$2i $2" "$(url "$1")/write?db=x" >code
+    request "$1" 'write?db=x' --data-binary "m value=$2i $2" "${@:3}" >code || return 75
     acknowledged "$(<code)"
 }
 
 count() {
-    curl -s "$(url "$1")/query?db=x&consistency=strong&q=SELECT+count(value)+FROM+m" | grep -o '[0-9]*\]\]' | tr -d ']'
+    ask "$1" 'SELECT count(value) FROM m' >/dev/null || return 0
+    grep -o '[0-9]*]]' body | tr -d ']'
 }
 
+# counts N POINTS
+counts() {
+    [ "$(count "$1")" = "$2" ]
+}
+
+# ask_all N QUERY: prints the response at the default consistency, whatever its status.
 ask_all() {
-    curl -s "$(url "$1")/query" --data-urlencode db=x --data-urlencode "q=$2"
+    request "$1" 'query?db=x' --data-urlencode "q=$2" >/dev/null && cat body
+}
+
+# flush N
+flush() {
+    curl -sf -X POST --unix-socket "node$1/raftd.sock" http://localhost/flush
+}
+
+# has_metric N LINE
+has_metric() {
+    curl -s "$(url "$1")/metrics" | grep -qx "$2"
 }

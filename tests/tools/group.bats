@@ -1,18 +1,20 @@
 #!/usr/bin/env bats
 # tests/tools/group.bats: three tsm-raftd as one group, and tsm-cluster. tests/torture/group.py does the same for long.
-# shellcheck disable=SC2030,SC2031,SC2154,SC2317 # each test has its own pids; group.bash has the rest
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154,SC2317 # each test has its own pids
 bats_require_minimum_version 1.5.0
 
 load group
 
 # bats test_tags=quick
 @test "a group of three outlives its leader, and its members agree" {
+    unset TSM_RAFTD_ELECTION_TIMEOUT
     start_group
-    curl -s -XPOST "$(url 1)/query?q=CREATE+DATABASE+x" | grep -v error
+    retry must 1 'CREATE DATABASE x'
     for ((p = 1; p <= 30; p++)); do
-        write_point $((p % 3)) "$p"
+        retry write_point $((p % 3)) "$p"
     done
     [ "$(count 0) $(count 1) $(count 2)" = "30 30 30" ]
+    retry cluster lead "$(raft 0)"
     crash 0
     for ((p = 31; p <= 60; p++)); do
         wait_until write_point $((p % 2 + 1)) "$p"
@@ -20,26 +22,24 @@ load group
     wait_until status_is 1 3
     grep silent table
     curl -s "$(url 1)/metrics" | grep -F "tsmkit_member_up{member=\"$(raft 0)\"} 0"
-    start 0
+    spawn_member 0
     wait_until status_is 1 0
     [ "$(count 0) $(count 1) $(count 2)" = "60 60 60" ]
-    tsm-cluster -H "$(url 1)" lead "$(raft 2)"
-    kill -TERM "${pids[2]}"
-    wait "${pids[2]}"
+    retry tsm-cluster -H "$(url 1)" lead "$(raft 2)"
+    stop 2
     wait_until write_point 1 61
     [ "$(count 0)" = 61 ]
 }
 
 @test "a member without a majority takes no writes, and says so" {
     start_group
-    curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
+    must 0 'CREATE DATABASE x'
     crash 1 2
     wait_until status_is 0 75
     run -75 write_point 0 1
     grep -E '^50[34]$' code
-    has_lost_it() { [[ $(curl -s -w '%{http_code}' "$(url 0)/query?db=x&q=SELECT+*+FROM+m") == *"has lost its group"*503 ]]; }
-    wait_until has_lost_it # it does not give old data for ever
-    start 1
+    wait_until responds 503 0 'query?db=x&q=SELECT+*+FROM+m' 'has lost its group'
+    spawn_member 1
     wait_until write_point 0 2
     [ "$(count 1)" -ge 1 ]
 }
@@ -52,18 +52,16 @@ load group
         curl -s --fail --data-binary "m value=1" "$(url $(((p + 1) % 3)))/write?db=x$p&rp=p"
         curl -s --fail --data-binary "m value=1" "$(url $(((p + 2) % 3)))/api/v2/write?bucket=x$p/autogen"
     done
-    [ "$(curl -s -o body -w '%{http_code}' --data-binary "m value=1" "$(url 1)/write?db=nosuch")" = 404 ]
+    gives 404 1 'write?db=nosuch' --data-binary "m value=1"
 }
 
 @test "a user who was made on one member may log in on all" {
-    start 0 --auth
-    start 1 --auth --join "$(raft 0)"
-    start 2 --auth --join "$(raft 0)"
-    first_user() { curl -s --fail "$(url 0)/query" --data-urlencode "q=CREATE USER root WITH PASSWORD 'p' WITH ALL PRIVILEGES"; }
+    spawn_member 0 --auth
+    spawn_member 1 --auth --join "$(raft 0)"
+    spawn_member 2 --auth --join "$(raft 0)"
     ready -d node0 --voters 3
-    first_user
-    voters() { [ "$(curl -s -u root:p "$(url 0)/cluster/status" | grep -o '"role": *"voter"' | wc -l)" -eq 3 ]; }
-    wait_until voters
+    gives 200 0 query --data-urlencode "q=CREATE USER root WITH PASSWORD 'p' WITH ALL PRIVILEGES"
+    login=root:p formed
     for ((p = 1; p <= 20; p++)); do
         curl -s -u root:p "$(url 0)/query" --data-urlencode \
             "q=CREATE DATABASE x$p; CREATE USER u$p WITH PASSWORD 'x'; GRANT ALL ON x$p TO u$p" | grep -v error
@@ -71,14 +69,14 @@ load group
         curl -s --fail -u root:p "$(url 0)/query" --data-urlencode "q=CREATE USER v$p WITH PASSWORD 'x'; GRANT READ ON x$p TO v$p"
         curl -s --fail -u "v$p:x" "$(url $((p % 2 + 1)))/query?db=x$p&q=SELECT+value+FROM+m" | grep -F ',1]'
     done
-    [ "$(curl -s -o body -w '%{http_code}' -u u1:y "$(url 1)/query?q=SHOW+DATABASES")" = 401 ]
-    [ "$(curl -s -o body -w '%{http_code}' -u u1:x --data-binary "m value=1" "$(url 1)/write?db=x2")" = 403 ]
+    gives 401 1 'query?q=SHOW+DATABASES' -u u1:y
+    gives 403 1 'write?db=x2' -u u1:x --data-binary "m value=1"
 }
 
 # bats test_tags=quick
 @test "what a client has seen it sees on every member" {
     start_group
-    curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
+    must 0 'CREATE DATABASE x'
     for ((p = 1; p <= 20; p++)); do
         index=$(curl -s -D - -o /dev/null --data-binary "m value=$p $p" "$(url 0)/write?db=x" |
             tr -d '\r' | sed -n 's/^X-Tsm-Index: //p')
@@ -100,8 +98,7 @@ load group
     retry write_point 0 1
     [ "$(count 1)" = 1 ]
     crash 0 2
-    run curl -s -w '%{http_code}' "$(url 1)/query?db=x&consistency=strong&q=SELECT+value+FROM+m"
-    [[ $output == *503 ]]
+    gives 503 1 'query?db=x&consistency=strong&q=SELECT+value+FROM+m'
 }
 
 files() {
@@ -119,7 +116,7 @@ flushed_to() {
 
 @test "what was deleted on one member is not seen on a member that still deletes it" {
     start_group --flush-interval 100ms --compact-interval 0s
-    curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
+    must 0 'CREATE DATABASE x'
     write_point 0 1
     wait_until flushed_to 1
     shard=$(dirname node1/data/x/autogen/*/*.tsm)
@@ -137,9 +134,8 @@ with open(sys.argv[1], "a") as file:
     [[ $output == *"has not finished a delete"*503 ]]
     run curl -s -w '%{http_code}' -H "X-Tsm-Index: $index" "$query"
     [[ $output == *"has not finished a delete"*503 ]]
-    says_so() { status_is 0 3 && grep -F "$(raft 1)" table | grep 'cannot finish a delete'; }
-    wait_until says_so
-    [[ $(curl -s -w '%{http_code}' "$(url 1)/health") == *"cannot finish a delete, and its log says why"*503 ]]
+    wait_until is_marked 0 1 'cannot finish a delete'
+    responds 503 1 health 'cannot finish a delete, and its log says why'
     grep 'the delete is tried again until it succeeds' log1
     touch release
     is_gone() { [ "$(curl -s "$query&consistency=strong")" = '{"results":[{"statement_id":0}]}' ]; }
@@ -149,7 +145,7 @@ with open(sys.argv[1], "a") as file:
 
 @test "a member whose DROP FIELD waits loses no point of the next type" {
     start_group
-    ask_all 0 'CREATE DATABASE x' | grep -v error
+    must 0 'CREATE DATABASE x'
     write_point 0 1
     ask_all 1 'DROP FIELD none FROM m' | grep -v error
     break_snapshots() { rm node1/raft/checkpoint && mkdir node1/raft/checkpoint; }
@@ -159,13 +155,12 @@ with open(sys.argv[1], "a") as file:
     curl -fsS "$(url 0)/write?db=x" -d $'m value=2.5 2\nm value=3.5 3'
     wait_until grep -q 'field type waits for a delete' log1
     rmdir node1/raft/checkpoint
-    has_both() { [ "$(count 1)" = 2 ]; }
-    wait_until has_both
+    wait_until counts 1 2
 }
 
 @test "all members have the same files, and tsm-compact lets all of them compact" {
     start_group --flush-interval 100ms --compact-interval 0s
-    curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
+    must 0 'CREATE DATABASE x'
     for ((p = 1; p <= 6; p++)); do
         write_point $((p % 3)) "$p"
         wait_until flushed_to "$p"
@@ -180,13 +175,13 @@ with open(sys.argv[1], "a") as file:
     [ "$(count 0) $(count 1) $(count 2)" = "6 6 6" ]
     crash 2
     write_point 1 7
-    start 2 --flush-interval 100ms
+    spawn_member 2 --flush-interval 100ms
     wait_until flushed_to 2
     [ "$(count 2)" = 7 ]
 }
 
 @test "tsm-compact says what is up to the group: its settings, and expired shards" {
-    start 0 --retention-interval 0s
+    spawn_member 0 --retention-interval 0s
     ready 0
     tsm-query -H "$(url 0)" 'CREATE DATABASE x'
     write_point 0 1
@@ -206,23 +201,24 @@ shards() {
     [ -z "$SANITIZER" ] || skip "the clock is preloaded"
     cc -shared -fPIC -o clock.so "$root/tests/tools/clock.c" || skip "no compiler"
     echo 31536000 >offset
-    LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/offset start 0 --retention-interval 200ms
-    start 1 --retention-interval 200ms --join "$(raft 0)"
-    start 2 --retention-interval 200ms --join "$(raft 0)"
+    node_options=("$FIXED_LEADER" --retention-interval 200ms)
+    LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/offset spawn_member 0
+    spawn_member 1 --join "$(raft 0)"
+    spawn_member 2 --join "$(raft 0)"
     wait_until status_is 0 3 # its clock is wrong
-    clients_go_elsewhere() { [[ $(curl -s "$(url 0)/health") == *"clock of this node is wrong"* ]]; }
-    wait_until clients_go_elsewhere
+    wait_until responds 503 0 health 'clock of this node is wrong'
     wait_until curl -s --fail "$(url 1)/health"
-    ask_all 0 'CREATE DATABASE x'
+    must 0 'CREATE DATABASE x'
     ask_all 0 'CREATE RETENTION POLICY p ON x DURATION 0s REPLICATION 1 SHARD DURATION 1h'
     now=$(date +%s)
     for age in 60 36000; do
-        write_to_policy 1 "m age=$age $((now - age))"
+        put 204 1 rp=p "m age=$age $((now - age))"
     done
     ask_all 0 'ALTER RETENTION POLICY p ON x DURATION 3h'
     sleep 2
+    all_applied
     [ "$(shards 1)" -eq 2 ]
-    tsm-cluster -H "$(url 1)" lead "$(raft 1)" # its clock is that of the majority
+    retry tsm-cluster -H "$(url 1)" lead "$(raft 1)" # its clock is that of the majority
     one_is_left() { [ "$(shards 1)" -eq 1 ]; }
     wait_until one_is_left
     sleep 1
@@ -234,13 +230,14 @@ shards() {
     cc -shared -fPIC -o clock.so "$root/tests/tools/clock.c" || skip "no compiler"
     echo 31536000 >ahead
     echo -31536000 >behind
-    start 0
-    LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/ahead start 1 --join "$(raft 0)"
-    LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/behind start 2 --join "$(raft 0)"
+    node_options=("$FIXED_LEADER")
+    spawn_member 0
+    LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/ahead spawn_member 1 --join "$(raft 0)"
+    LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/behind spawn_member 2 --join "$(raft 0)"
     wait_until status_is 0 3
     wait_until level_is 6
-    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
-    ask_all 0 'CREATE DATABASE x'
+    retry cluster lead "$(raft 0)"
+    must 0 'CREATE DATABASE x'
     ask_all 0 'CREATE RETENTION POLICY p ON x DURATION 2h REPLICATION 1'
     began=$(date +%s)
     for n in 1 2 0 2 1; do # a point with an old time and one without
@@ -257,18 +254,14 @@ shards() {
     done
 }
 
-write_to_policy() {
-    [ "$(curl -s -o body -w '%{http_code}' --data-binary "$2" "$(url "$1")/write?db=x&rp=p&precision=s")" = 204 ]
-}
-
 @test "nobody gets in without the key, or on an empty disk at a member's address" {
     start_group
     crash 2
     rm -r node2
-    start 2 --join "$(raft 0)"
+    spawn_member 2 --join "$(raft 0)"
     wait_until status_is 0 3
     head -c 32 /dev/urandom | base64 >other
-    start 3 --cluster-key other --join "$(raft 0)"
+    spawn_member 3 --cluster-key other --join "$(raft 0)"
     sleep 2
     status_is 0 3
     run -75 tsm-cluster -H "$(url 3)" status
@@ -287,7 +280,7 @@ damage() {
 @test "a file that a disk has damaged is found, and comes from another member" {
     local options=(--flush-interval 100ms --compact-interval 0s --scrub-interval 1s)
     start_group "${options[@]}"
-    curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
+    must 0 'CREATE DATABASE x'
     write_point 0 1
     wait_until flushed_to 1
     files 0 >sound
@@ -296,7 +289,7 @@ damage() {
         wait_until files_are_equal
         [ "$(files $n)" = "$(cat sound)" ]
         grep "damage: .*\.tsm" "log$n"
-        curl -s "$(url $n)/metrics" | grep -x 'tsmkit_scrub_damaged_total [1-9].*'
+        wait_until has_metric $n 'tsmkit_scrub_damaged_total [1-9].*'
     done
     [ "$(count 0) $(count 1) $(count 2)" = "1 1 1" ]
 }
@@ -306,7 +299,7 @@ damage() {
 stop_with_shards() {
     local n week=$((7 * 24 * 3600 * 1000000000)) options=(--flush-interval 100ms --compact-interval 0s)
     start_group "${options[@]}"
-    ask_all 0 'CREATE DATABASE x'
+    must 0 'CREATE DATABASE x'
     for ((n = 0; n < $1; n++)); do
         write_point 0 $((n * week + 1))
     done
@@ -321,7 +314,7 @@ stop_with_shards() {
 start_scrubbing() {
     local n
     for n in 0 1 2; do
-        start $n --compact-interval 0s --scrub-interval 1s
+        spawn_member $n --compact-interval 0s --scrub-interval 1s
         wait_until grep -q 'damage: ' "log$n"
         kill -STOP "${pids[n]}"
     done
@@ -367,7 +360,7 @@ all_are_sound() {
         damage $n
     done
     start_scrubbing
-    start 3 --join "$(raft 0),$(raft 1),$(raft 2)"
+    spawn_member 3 --join "$(raft 0),$(raft 1),$(raft 2)"
     wait_until grep -q 'gets no files until it is repaired' log0 log1 log2
     [ -z "$(find node3 -name '*.tsm')" ]
     dd if=before of="$file" conv=notrunc status=none
@@ -380,14 +373,14 @@ all_are_sound() {
     stop_with_shards 1
     file=$(find node1/data -name '*.tsm')
     for n in 0 1 2; do
-        start $n --scrub-interval 0s
+        spawn_member $n --scrub-interval 0s
     done
     wait_until status_is 0 0
     cp -p "$file" before
     for n in 0 1 2; do
         damage $n
     done
-    start 3 --join "$(raft 0),$(raft 1),$(raft 2)"
+    spawn_member 3 --join "$(raft 0),$(raft 1),$(raft 2)"
     wait_until grep -q 'gets no files until it is repaired' log0 log1 log2
     [ -z "$(find node3 -name '*.tsm')" ]
     dd if=before of="$file" conv=notrunc status=none
@@ -399,20 +392,20 @@ all_are_sound() {
 @test "files that have changed on the leader alone are compared when it has lost the lead" {
     stop_with_shards 1
     for n in 0 1 2; do
-        start $n --compact-interval 0s
+        spawn_member $n --compact-interval 0s
     done
     wait_until status_is 0 0
-    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    retry cluster lead "$(raft 0)"
     sleep 3 # for the lists of the start; else those bring the file back, and the test proves less
     rm node0/data/x/autogen/*/*.tsm
-    tsm-cluster -H "$(url 0)" lead "$(raft 1)"
+    retry cluster lead "$(raft 1)"
     wait_until files_are_equal
 }
 
 @test "DELETE by fields and DROP FIELD leave the same tombstones on all members" {
     local options=(--flush-interval 100ms --compact-interval 0s) before
     start_group "${options[@]}"
-    ask_all 0 'CREATE DATABASE x'
+    must 0 'CREATE DATABASE x'
     printf 'm,host=%s value=%s,other=1 %s\n' a 1 1 a 200 2 a 3 3 b 300 1 b 5 2 >lines
     curl -sf --data-binary @lines "$(url 1)/write?db=x"
     wait_until flushed_to 1
@@ -429,8 +422,8 @@ all_are_sound() {
     done
 }
 
-# put TEXT FILE…: as an editor or scp would.
-put() {
+# overwrite TEXT FILE…: as an editor or scp would.
+overwrite() {
     local text=$1
     shift
     for file in "$@"; do
@@ -448,20 +441,20 @@ noticed() {
     local old new n p=0
     old=$(cat key)
     new=$(head -c 32 /dev/urandom | base64)
-    put "$old" key0 key1 key2
-    start 0 --cluster-key key0
-    start 1 --cluster-key key1 --join "$(raft 0)"
-    start 2 --cluster-key key2 --join "$(raft 0)"
+    overwrite "$old" key0 key1 key2
+    spawn_member 0 --cluster-key key0
+    spawn_member 1 --cluster-key key1 --join "$(raft 0)"
+    spawn_member 2 --cluster-key key2 --join "$(raft 0)"
     formed
-    curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
+    must 0 'CREATE DATABASE x'
     for n in 0 1 2; do
-        put "$new"$'\n'"$old" "key$n"
+        overwrite "$new"$'\n'"$old" "key$n"
         wait_until noticed $n 1
         p=$((p + 1))
         wait_until write_point $((p % 3)) "$p"
     done
     for n in 0 1 2; do
-        put "$new" "key$n"
+        overwrite "$new" "key$n"
         wait_until noticed $n 2
         p=$((p + 1))
         wait_until write_point $((p % 3)) "$p"
@@ -469,13 +462,13 @@ noticed() {
     wait_until status_is 0 0
     [ "$(count 0) $(count 1) $(count 2)" = "6 6 6" ]
     crash 2
-    start 2 --cluster-key key
+    spawn_member 2 --cluster-key key
     wait_until status_is 0 3
     sleep 1
     status_is 0 3
-    put short key0
+    overwrite short key0
     wait_until grep -q 'key0:1: a key has at least 32 bytes; members know each other as before' log0
-    write_point 0 7
+    retry write_point 0 7
 }
 
 # certificate NAME: NAME.pem and NAME.key, signed by ca.pem.
@@ -495,18 +488,17 @@ authority() {
         certificate "m$n"
     done
     start_certified() {
-        start "$1" --raft-tls-certificate "m$1.pem" --raft-tls-key "m$1.key" --raft-tls-ca ca.pem "${@:2}"
+        spawn_member "$1" --raft-tls-certificate "m$1.pem" --raft-tls-key "m$1.key" \
+            --raft-tls-ca ca.pem "${@:2}"
     }
     start_certified 0
-    start 1 --join "$(raft 0)"
+    spawn_member 1 --join "$(raft 0)"
     start_certified 2 --cluster-key '' --join "$(raft 0)"
-    are_apart() { status_is 1 3 && grep -q "$(raft 2) .*silent" table; }
-    wait_until are_apart # one has the key alone, one certificates alone
-    kill "${pids[1]}"
-    wait "${pids[1]}"
+    wait_until is_marked 1 2 'silent' # one has the key alone, one certificates alone
+    stop 1
     start_certified 1 --cluster-key '' --join "$(raft 0)"
     wait_until status_is 0 0
-    curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
+    must 0 'CREATE DATABASE x'
     certificate m2
     wait_until noticed 2 1
     wait_until write_point 2 1
@@ -516,7 +508,8 @@ authority() {
     certificate stranger
     cp good.pem ca.pem
     crash 2
-    start 2 --cluster-key '' --raft-tls-certificate stranger.pem --raft-tls-key stranger.key --raft-tls-ca ca.pem
+    spawn_member 2 --cluster-key '' --raft-tls-certificate stranger.pem \
+        --raft-tls-key stranger.key --raft-tls-ca ca.pem
     sleep 3
     wait_until status_is 0 3
 }
@@ -533,10 +526,9 @@ authority() {
     lasts web 3 && lasts own 4 && lasts early 5 && lasts late 6
     cat late.pem early.pem late.pem >ca.pem
     local https=(--tls-certificate web.pem --tls-key web.key)
-    start 0 "${https[@]}" --raft-tls-certificate own.pem --raft-tls-key own.key --raft-tls-ca ca.pem
-    tsm-proxy -d spool --bind "127.0.0.1:${ports[1]}" --cluster "https://127.0.0.1:${ports[0]}" \
-        --insecure "${https[@]}" 2>>log1 3>&- &
-    pids[1]=$!
+    spawn_member 0 "${https[@]}" --raft-tls-certificate own.pem --raft-tls-key own.key \
+        --raft-tls-ca ca.pem
+    spawn 1 tsm-proxy -d node1 --cluster "https://127.0.0.1:${ports[0]}" --insecure "${https[@]}"
     for days in '' 30000; do
         [ -z "$days" ] || { lasts web "$days" && lasts own 9; }
         wait_until reports 0 tsm_http_certificate web
@@ -555,7 +547,7 @@ authority() {
 level_is() {
     local n
     for n in 0 1 2; do
-        curl -s "$(url $n)/metrics" | grep -qx "tsmkit_raft_level $1" || return 1
+        has_metric $n "tsmkit_raft_level $1" || return 1
     done
 }
 
@@ -564,38 +556,36 @@ level_is() {
     local level=6
     run_next() {
         tsm-raftd() { exec "$BUILD/torture/next-raftd" "$@"; }
-        start "$@"
+        spawn_member "$@"
         unset -f tsm-raftd
     }
     start_group
-    curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
+    must 0 'CREATE DATABASE x'
     for n in 0 1 2; do
         sleep 1
         wait_until level_is $level
-        kill "${pids[n]}"
-        wait "${pids[n]}"
+        stop "$n"
         run_next $n
         wait_until status_is 0 0
         wait_until write_point $n $((n + 1))
     done
     wait_until level_is $((level + 1))
-    kill "${pids[1]}"
-    wait "${pids[1]}"
-    start 1
+    stop 1
+    spawn_member 1
     wait_until grep -q "the group is at level $((level + 1)), and this program knows level $level: install a newer one" log1
     wait_until write_point 0 4
     crash 1 || true # it may have ended already
     run_next 1
     wait_until level_is $((level + 1))
     [ "$(count 0) $(count 1) $(count 2)" = "4 4 4" ]
-    start 3 --join "$(raft 0)" # one that is new
+    spawn_member 3 --join "$(raft 0)" # one that is new
     wait_until grep -q "the group is at level $((level + 1))" log3
 }
 
 @test "the alarms for Prometheus come when they should, and their figures are there" {
     cp "$root/examples/prometheus-alerts.yaml" "$root/tests/tools/alerts.yaml" .
     promtool test rules alerts.yaml
-    start 0
+    spawn_member 0
     has_members() {
         curl -s -o metrics "$(url 0)/metrics" && grep -q '^tsmkit_member_up{' metrics
     }
@@ -611,12 +601,12 @@ level_is() {
     start_group
     crash 2
     wait_until status_is 0 3
-    tsm-cluster -H "$(url 0)" remove "$(raft 2)"
-    start 2
+    cluster remove "$(raft 2)"
+    spawn_member 2
     wait_until grep -F 'it has been removed' log2
-    run tsm-cluster -H "$(url 0)" status
+    run cluster status
     [ "$(grep -c '127.0.0.1:' <<<"$output")" -eq 2 ]
-    [ "$(curl -s -o body -w '%{http_code}' "$(url 2)/health")" = 503 ]
+    gives 503 2 health
 }
 
 @test "options that need each other say so" {
@@ -627,12 +617,12 @@ level_is() {
     run -2 tsm-raftd -d a --bind 127.0.0.1:0 --raft-address 127.0.0.1:1 --cluster-key key
     run -2 tsm-cluster lead
     run -2 tsm-cluster status x
-    run -1 tsm-cluster -H "$(url 0)" status
+    run -1 cluster status
 }
 
 @test "a majority is lost for good: one member becomes a new group" {
     start_group
-    curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
+    must 0 'CREATE DATABASE x'
     for ((p = 1; p <= 9; p++)); do
         write_point $((p % 3)) "$p"
     done
@@ -648,7 +638,7 @@ level_is() {
     [[ $output == *"epoch 2 begins"* ]]
     run -0 tsm-cluster -d node2 recover
     [[ $output == *"nothing to do"* ]]
-    start 2
+    spawn_member 2
     ready 2
     write_point 2 10
     [ "$(count 2)" = 10 ]
@@ -656,48 +646,48 @@ level_is() {
     run curl -s -H "X-Tsm-Index: $index" "$(url 2)/query?db=x&q=SHOW+MEASUREMENTS"
     [[ $output == *"before its recovery"* || $output == *"of the time before"* ]]
     # The others come back: they are strangers, until their directories are empty.
-    start 0 --join "$(raft 2)"
-    start 1 --join "$(raft 2)"
+    spawn_member 0 --join "$(raft 2)"
+    spawn_member 1 --join "$(raft 2)"
     wait_until write_point 0 11
     [ "$(count 0) $(count 2)" = "10 10" ]
     tsm-cluster -H "$(url 2)" status >table
     [ "$(grep -c '127.0.0.1:' table)" -eq 1 ]
     crash 0 1
     rm -r node0 node1
-    start 0 --join "$(raft 2)"
-    start 1 --join "$(raft 2)"
+    spawn_member 0 --join "$(raft 2)"
+    spawn_member 1 --join "$(raft 2)"
     wait_until status_is 2 0
     [ "$(count 0) $(count 1) $(count 2)" = "10 10 10" ]
 }
 
 @test "a member is replaced by one command" {
     start_group
-    curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
+    must 0 'CREATE DATABASE x'
     write_point 0 1
     crash 2
     wait_until status_is 0 3
-    run -75 tsm-cluster -H "$(url 0)" remove "$(raft 1)"
+    run -75 cluster remove "$(raft 1)"
     [[ $output == *"no majority; no answer from $(raft 2)"* ]]
-    run -75 tsm-cluster -H "$(url 0)" --timeout 1s replace "$(raft 2)" "$(raft 3)"
+    run -75 cluster --timeout 1s replace "$(raft 2)" "$(raft 3)"
     [[ $output == *"waiting for $(raft 3)"*"no answer from $(raft 2)"* ]]
-    start 3 --join "$(raft 0)"
-    run -0 tsm-cluster -H "$(url 0)" replace -n "$(raft 2)" "$(raft 3)"
+    spawn_member 3 --join "$(raft 0)"
+    run -0 cluster replace -n "$(raft 2)" "$(raft 3)"
     [[ $output == *"$(raft 3) would get a vote"*"$(raft 2) would be removed"* ]]
-    run -0 tsm-cluster -H "$(url 0)" --timeout 60s replace "$(raft 2)" "$(raft 3)"
+    run -0 cluster --timeout 60s replace "$(raft 2)" "$(raft 3)"
     wait_until status_is 1 0
     run -1 grep -F "$(raft 2)" table
     [ "$(count 3)" = 1 ]
-    run -0 tsm-cluster -H "$(url 0)" --timeout 60s replace "$(raft 2)" "$(raft 3)"
-    run -0 tsm-cluster -H "$(url 0)" lead -n "$(raft 3)"
-    run -0 tsm-cluster -H "$(url 0)" lead "$(raft 3)"
+    run -0 cluster --timeout 60s replace "$(raft 2)" "$(raft 3)"
+    run -0 cluster lead -n "$(raft 3)"
+    run -0 cluster lead "$(raft 3)"
     # Also the leader is replaced.
     rm -r node2
-    start 2 --join "$(raft 0)"
+    spawn_member 2 --join "$(raft 0)"
     run -2 tsm-cluster -H "$(url 3)" replace "$(raft 3)" "$(raft 2)"
-    run -0 tsm-cluster -H "$(url 0)" --timeout 60s replace "$(raft 3)" "$(raft 2)"
+    run -0 cluster --timeout 60s replace "$(raft 3)" "$(raft 2)"
     wait_until status_is 1 0
     [ "$(count 2)" = 1 ]
-    run -0 tsm-cluster -H "$(url 0)" remove --dry-run "$(raft 2)"
+    run -0 cluster remove --dry-run "$(raft 2)"
     status_is 1 0
 }
 
@@ -721,7 +711,7 @@ is_whole() {
 # bats test_tags=quick
 @test "a backup under load has everything up to one write, and a new group starts from it" {
     start_group
-    curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
+    must 0 'CREATE DATABASE x'
     write_pairs 0 3>&- &
     writer=$!
     has_more() { [[ $(count 0) -gt ${last:-0} ]]; }
@@ -745,8 +735,8 @@ is_whole() {
     [ -z "$(find node0/raft -name 'copy-*')" ]
     run -0 tsm-cluster restore backup node3
     is_whole node3
-    start 3
-    wait_until curl -s --fail "$(url 3)/ping"
+    spawn_member 3
+    ready 3
     curl -s "$(url 3)/query?db=x&q=SELECT+count(value)+FROM+m" | grep -F ",$(cat numbers)]"
     # What is damaged is not restored.
     file=$(find backup -name '*.tsm' | head -n 1)
@@ -764,7 +754,7 @@ is_whole() {
     now=$(date +%s)
     for ((p = 1; p <= 9; p++)); do
         write_point $((p % 3)) "$p"
-        write_to_policy 0 "r text=\"a,b\",value=$p $((now - p * 600))"
+        put 204 0 rp=p "r text=\"a,b\",value=$p $((now - p * 600))"
     done
     tsm-cluster -d node0 backup backup
     ask_all 0 'DROP MEASUREMENT m'
@@ -774,6 +764,7 @@ is_whole() {
     run -1 tsm-cluster -H "$(url 1)" restore backup x other
     [[ $output == *"already"* ]]
     ask_all 0 'CREATE DATABASE old WITH NAME restoring' # as an interrupted run leaves it
+    all_applied
     run -0 tsm-cluster -H "$(url 1)" restore backup x old
     [[ $output == *"old: 18 rows"*"its policy p keeps everything; that of the backup kept 3h"* ]]
     for n in 0 1 2; do

@@ -10,17 +10,13 @@ SHARD=data/x/autogen/1
 up() {
     local n
     for n; do
-        start "$n" --flush-interval 100ms --compact-interval 0s --scrub-interval "${scrub:-1s}" \
-            --join "$(raft 0),$(raft 1),$(raft 2)" --bootstrap-expect 3
+        spawn_member "$n" --flush-interval 100ms --compact-interval 0s --bootstrap-expect 3 \
+            --scrub-interval "${scrub:-1s}" --join "$(raft 0),$(raft 1),$(raft 2)"
     done
 }
 
-down() {
-    local n
-    for n; do
-        kill "${pids[n]}"
-        wait "${pids[n]}"
-    done
+stop_group() {
+    stop 1 && stop 2 && stop 0
 }
 
 sums() {
@@ -36,10 +32,10 @@ three_files() {
     local k
     up 0 1 2
     formed
-    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
-    ask_all 0 'CREATE DATABASE x'
+    retry cluster lead "$(raft 0)"
+    retry must 0 'CREATE DATABASE x'
     for k in 1 2 3; do
-        write_point 0 $k
+        retry write_point 0 $k
         wait_until all_have $k
     done
     mapfile -t file < <(cd node0 && ls $SHARD/*.tsm)
@@ -56,13 +52,9 @@ settles_at() {
     wait_until status_is 0 0
 }
 
-has_metric() {
-    curl -s "$(url "$1")/metrics" | grep -qx "$2"
-}
-
 # The first file is gone on all members, and they know it.
 lose_all_copies() {
-    down 1 2 0
+    stop_group
     rm node?/"${file[0]}"
     up 0 1 2
     wait_until status_is 0 3
@@ -86,13 +78,12 @@ lose_all_copies() {
 
 @test "each member has lost another file, and a delete comes before the last one is back" {
     three_files
-    down 1 2 0
+    stop_group
     rm node{0,1}/"${file[0]}" "node1/${file[1]}" "node2/${file[2]}"
     up 0 1
     wait_until write_point 0 4
     ask_all 0 'DELETE FROM m WHERE time = 1' | grep -v error
-    [ "$(curl -s -o body -w '%{http_code}' "$(url 0)/query?db=x&q=SELECT+*+FROM+m")" = 503 ]
-    grep 'is damaged here' body
+    responds 503 0 'query?db=x&q=SELECT+*+FROM+m' 'is damaged here'
     up 2
     settles_at 3
 }
@@ -100,11 +91,11 @@ lose_all_copies() {
 # many_deletes COUNT OPTION…: each flushes a point of x. The options are those of the leader.
 many_deletes() {
     local k all=(--scrub-interval 1s --join "$(raft 0),$(raft 1),$(raft 2)" --bootstrap-expect 3)
-    start 0 "${all[@]}" "${@:2}"
-    start 1 "${all[@]}"
-    start 2 "${all[@]}"
+    spawn_member 0 "${all[@]}" "${@:2}"
+    spawn_member 1 "${all[@]}"
+    spawn_member 2 "${all[@]}"
     formed
-    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    retry cluster lead "$(raft 0)"
     ask_all 0 'CREATE DATABASE x; CREATE DATABASE y; DROP FIELD none FROM m'
     echo 'm value=1 1' | tsm-ingest -q -d node0 -b y
     write_point 0 1
@@ -136,7 +127,7 @@ many_deletes() {
     wait_until all_have 4
     ask_all 0 'DELETE FROM m WHERE time = 5' | grep -v error
     settles_at 4
-    down 1 2 0
+    stop_group
     rm node0/$SHARD/*.tombstone
     truncate -s 4 node1/$SHARD/*.tombstone
     up 0 1 2
@@ -161,14 +152,15 @@ many_deletes() {
 @test "a file that all members have lost comes from the pool of their evicted files" {
     three_files
     ask_all 0 'CREATE DATABASE old'
-    seq 20000 | awk '{print "m v=" rand(), $1}' | curl -sf --data-binary @- "$(url 0)/write?db=old"
+    seq 20000 | awk 'BEGIN {srand(1)} {print "m v=" rand(), $1}' |
+        curl -sf --data-binary @- "$(url 0)/write?db=old"
     wait_until all_have 4
     tsm-compact -d node0 --cold 0s
     mkdir pool
     tsm-ship -d node0 --to "file://$PWD/pool" --backup all
     tsm-ship -d node0 --to "file://$PWD/pool" --evict --older-than 0s # the small file stays
     wait_until all_have 1
-    down 1 2 0
+    stop_group
     rm node?/$SHARD/*.tsm
     up 0 1 2
     settles_at 3
@@ -177,11 +169,11 @@ many_deletes() {
 @test "with a shard lost on all members, a backup saves all else" {
     three_files
     tsm-cluster -d node1 backup saved
-    down 1 2 0
+    stop_group
     rm -r node?/$SHARD
     up 0 1 2
     wait_until has_metric 1 'tsmkit_files_unavailable 3'
-    ask_all 0 'CREATE DATABASE other'
+    retry tsm-query -d node0 'CREATE DATABASE other'
     curl -sf -d 'm v=7 1' "$(url 0)/write?db=other"
     run -5 tsm-cluster -d node1 backup saved
     run -5 tsm-cluster -d node1 backup fresh
@@ -199,7 +191,7 @@ many_deletes() {
 
 @test "an accepted loss does not count while an absent member has the file" {
     three_files
-    down 1 2 0
+    stop_group
     rm node{0,1}/"${file[0]}"
     run -5 tsm-inspect repair --accept-loss node0
     up 0 1
@@ -231,10 +223,10 @@ many_deletes() {
     wait_until all_have 2
     settles_at 2
     cp "node0/${file[0]}" "node0/${file[1]}"
-    down 0
+    stop 0
     scrub=0s up 0
     settles_at 2
-    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    retry cluster lead "$(raft 0)"
     swap "${file[0]}" "${file[1]}"
     run tsm-compact -d node0 --cold 0s
     wait_until all_have '[12]'
@@ -243,7 +235,7 @@ many_deletes() {
 
 @test "two members that have lost a file and their inventory do not outvote the third" {
     three_files
-    down 1 2 0
+    stop_group
     rm -r node{0,1}/{"${file[0]}",meta/inventory}
     up 0 1
     wait_until write_point 0 4
@@ -254,12 +246,13 @@ many_deletes() {
 @test "with the inventory cut on all members, one repair takes a folder as it is" {
     three_files
     ask_all 0 'DELETE FROM m WHERE time = 1'
-    down 1 2 0
+    settles_at 2
+    stop_group
     sed -i '3,$d' node?/meta/inventory/x/autogen/1
     up 0 1 2
     wait_until status_is 0 3
     wait_until grep -q lost:1 node1/meta/inventory/x/autogen/1
-    write_point 0 4
+    retry write_point 0 4
     tsm-inspect repair --accept-loss node1
     settles_at 3
 }
@@ -267,12 +260,12 @@ many_deletes() {
 @test "a journal that was set back stays distrusted when new lines have made up for its age" {
     local journal=node1/meta/inventory/x/autogen/1
     three_files
-    down 1 2 0
+    stop_group
     sed -i '4,$d' $journal
     rm "node1/${file[1]}" "node1/${file[2]}"
     line=$(tail -n 1 $journal)
     up 1
-    wait_until curl -sf "$(url 1)/ping"
+    wait_until listens 1
     crash 1
     for _ in {1..20}; do echo "$line"; done >>$journal
     up 0 1 2
@@ -281,12 +274,12 @@ many_deletes() {
 
 @test "with the inventory removed on all members, one repair takes a folder as it is" {
     three_files
-    down 1 2 0
+    stop_group
     rm -r node?/meta/inventory node?/"${file[0]}"
     up 0 1 2
     wait_until status_is 0 3
     wait_until grep -q lost:1 node1/meta/inventory/x/autogen/1
-    write_point 0 4
+    retry write_point 0 4
     tsm-inspect repair --accept-loss node1
     settles_at 3
 }
@@ -316,19 +309,18 @@ many_deletes() {
 }
 
 @test "a conversion lasts although a replay has given the new leader other files" {
-    flush() { curl -sf -X POST --unix-socket node0/raftd.sock http://localhost/flush; }
     all_dense() { [[ $(head -qc4 node?/$SHARD/*.tsm | tr -c 'TSMD' .) =~ ^(TSMD)+$ ]]; }
     start_group --compact-interval 0s
-    ask_all 0 'CREATE DATABASE x'
+    must 0 'CREATE DATABASE x'
     for k in 1 2 3 4 5; do
         write_point 0 $k
-        ((k > 3)) || flush
+        ((k > 3)) || flush 0
     done
     ask_all 0 'DELETE FROM m WHERE time = 5' | grep -v error
     write_point 0 6
     settles_at 5
     crash 2
-    start 2 --compact-interval 0s
+    spawn_member 2 --compact-interval 0s
     ready 2
     retry tsm-cluster -d node2 lead "$(raft 2)"
     retry tsm-compact -d node2 --dense all --cold 0
@@ -339,11 +331,11 @@ many_deletes() {
 @test "upgrade: a file that one member has lost under release 0.4.0 comes back" {
     need_release 0.4.0
     PATH=$old:$PATH three_files
-    down 1 2 0
+    stop_group
     rm "node0/${file[0]}"
     up 0 1 2
     wait_until status_is 0 0
-    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    retry cluster lead "$(raft 0)"
     wait_until all_have 3
     settles_at 3
 }

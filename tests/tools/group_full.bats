@@ -41,10 +41,9 @@ finish() {
 write_day() {
     head -c 750000 /dev/urandom | base64 -w 1000 |
         awk -v day="$1" '{ printf "m s=\"%s\" %d\n", $0, day * 86400 + NR }' >rows
-    [ "$(curl -s -o body -w '%{http_code}' --data-binary @rows "$(url 0)/write?db=bulk&precision=s")" = 204 ]
+    gives 204 0 'write?db=bulk&precision=s' --data-binary @rows
 }
 
-has() { [ "$(count "$1")" = "$2" ]; }
 keeps_reserve() { [ $(($(stat -f -c '%a * %S' "node$1"))) -gt 3500000 ]; }
 is_paused() { [[ $(ask_all "$1" 'SELECT * FROM m') == *'cannot follow its group'* ]]; }
 has_bulk() { [ "$(du -sk node2/data/bulk | cut -f1)" -ge "$1" ]; }
@@ -54,7 +53,7 @@ overfill() {
     local day
     for ((day = 0; day < 18; day++)); do
         write_day "$day"
-        ((day % 3 != 2)) || curl -sf -XPOST --unix-socket node0/raftd.sock http://localhost/flush
+        ((day % 3 != 2)) || flush 0
     done
     write_point 0 2
     wait_until is_paused 2
@@ -63,7 +62,7 @@ overfill() {
 }
 
 catches_up() {
-    wait_until has 2 2
+    wait_until counts 2 2
     wait_until status_is 0 0
     keeps_reserve 2
     [[ $(curl -s "$(url 2)/query?db=bulk&q=SELECT+count(s)+FROM+m") != *series* ]]
@@ -75,7 +74,7 @@ drop_and_restart() {
     crash 2
     cat /dev/zero >node2/ballast || true # others take the rest
     ask_all 0 'DROP DATABASE bulk; CREATE DATABASE bulk'
-    start 2
+    spawn_member 2
     catches_up
 }
 
@@ -99,20 +98,19 @@ expire() {
 take_room() { fallocate -l $(($(stat -f -c '%a * %S' "node$1") - ${2:-3000000})) "node$1/ballast"; }
 
 fill_majority() {
-    leads_no_more() { status_is 1 3 && grep -q "^$(raft 0) .* voter .*its disk is full" table; }
     is_refused() {
         write_point 2 2 && return 1
         [ $? = 75 ] || return 98
         grep -q 'disks of a majority' body
     }
     take_room 0
-    wait_until leads_no_more
+    wait_until is_marked 1 0 ' voter .*its disk is full'
     write_point 2 2
     wait_until is_paused 0
     take_room 1
     wait_until is_refused
     [[ $(ask_all 2 'DROP DATABASE bulk') != *error* ]]
-    wait_until has 0 2
+    wait_until counts 0 2
     rm node{0,1}/ballast
     wait_until write_point 2 3
 }
@@ -126,14 +124,14 @@ write_weeks() {
     local week
     for week in {0..7}; do
         write_day $((week * 7))
-        curl -sf -XPOST --unix-socket node0/raftd.sock http://localhost/flush
+        flush 0
     done
     retry tsm-compact -q -d node0 --cold 0
 }
 
 bulk_of() { curl -sf "$(url "$1")/query?db=bulk&consistency=strong&q=SELECT+s+FROM+m" -o "bulk$1"; }
 health_says() { curl -s "$(url 2)/health" | grep -q "$1"; }
-status_names_space() { tsm-cluster -H "$(url 0)" status | grep "^$(raft 2) needs [0-9]* MiB free"; }
+status_names_space() { cluster status | grep "^$(raft 2) needs [0-9]* MiB free"; }
 old_files() { find node2/data -name '*.tsm' | sort; }
 has_removed_files() { ! old_files | cmp -s - before; }
 
@@ -168,7 +166,7 @@ replace_by_shard() {
 
     old_files >before
     take_room 2 4800000
-    start 2
+    spawn_member 2
     wait_until health_says 'needs [0-9]* MiB free.*free space'
     grep 'needs [0-9]* MiB free' log2
     wait_until status_names_space
@@ -184,8 +182,8 @@ replace_by_shard() {
     refuses_mixed timeout "$TEST_PATIENCE" tsm-raftd -d node2 --bind "127.0.0.1:${ports[2]}"
 
     # The large disk of node 1 still has all entries, which must not go on top of the mixed state.
-    retry tsm-cluster -H "$(url 0)" lead "$(raft 1)"
-    start 2
+    retry cluster lead "$(raft 1)"
+    spawn_member 2
     wait_until health_says 'needs [0-9]* MiB free'
     is_paused 2
     refuses_mixed tsm-inspect export -b x node2
@@ -193,8 +191,8 @@ replace_by_shard() {
     tools_refuse
 
     rm -r node2/links
-    start 2
-    wait_until has 2 2
+    spawn_member 2
+    wait_until counts 2 2
     wait_until status_is 0 0
     wait_until bulk_of 1
     wait_until bulk_of 2

@@ -6,7 +6,7 @@ load group
 load influxd
 
 # No test waits as long as the interval, so only the early round can have done the work.
-EARLY=(--backup-bind none --compact-interval 100s)
+EARLY=(--compact-interval 100s)
 
 # inherit DB…: each gets a shard with one file of influxd's. The daemon visits them in this order.
 inherit() {
@@ -41,7 +41,7 @@ files() {
     before=$(files 0 evicted damaged own)
     tsm-inspect export -b whole node0 >points
     run -1 summarized 0 whole
-    launch 0 tsm-raftd -d node0 "${EARLY[@]}"
+    start_node 0 "${EARLY[@]}"
     wait_until summarized 0 whole
     stop 0
     [ "$(files 0 evicted damaged own)" = "$before" ]
@@ -49,7 +49,7 @@ files() {
 
     before=$(files 0 evicted damaged whole)
     inherit younger
-    launch 0 tsm-raftd -d node0 --backup-bind none --compact-interval 100ms
+    start_node 0 --compact-interval 100ms
     wait_until summarized 0 younger
     stop 0 # each try on the damaged file has a temporary output
     [ "$(files 0 evicted damaged whole)" = "$before" ]
@@ -57,10 +57,10 @@ files() {
 
 @test "a new leader has all members rewrite them alike" {
     inherit db
-    start 0 --backup-bind none --compact-interval 0s
-    for n in 1 2; do start $n "${EARLY[@]}" --join "$(raft 0)"; done
+    spawn_member 0 --compact-interval 0s
+    for n in 1 2; do spawn_member $n "${EARLY[@]}" --join "$(raft 0)"; done
     formed
-    tsm-cluster -H "$(url 0)" lead "$(raft 1)"
+    retry cluster lead "$(raft 1)"
     for n in 0 1 2; do
         wait_until summarized $n db
         [ "$(files $n db)" = "$(files 0 db)" ]

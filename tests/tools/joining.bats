@@ -7,8 +7,7 @@ load group
 
 # boot N OPTION...: with the options that all nodes share.
 boot() {
-    start "$1" --join "$(raft 0),$(raft 1),$(raft 2)" --bootstrap-expect 3 --backup-bind none \
-        "${@:2}"
+    spawn_member "$1" --join "$(raft 0),$(raft 1),$(raft 2)" --bootstrap-expect 3 "${@:2}"
 }
 
 # logs N TEXT
@@ -24,14 +23,6 @@ healthy() {
     done
 }
 
-created() {
-    [ "$(ask_all "$1" 'CREATE DATABASE x')" = '{"results":[{"statement_id":0}]}' ]
-}
-
-counts() {
-    [ "$(count "$1")" = "$2" ]
-}
-
 # is_at N: node N has itself in the group at its present address.
 is_at() {
     curl -s "$(url "$1")/cluster/status" | grep -q "\"address\":\"$(raft "$1")\"[^}]*\"self\":true"
@@ -42,7 +33,7 @@ is_member() {
 }
 
 in_map() {
-    tsm-cluster -H "$(url 0)" groups | grep -qF "$1"
+    cluster groups | grep -qF "$1"
 }
 
 @test "the same options on all nodes form one group, and empty directories no second one" {
@@ -69,12 +60,12 @@ in_map() {
 
 @test "a directory with data does not join, and keeps its points" {
     echo 'm value=7i 1' | tsm-ingest -q -d node1 -b x
-    start 0
-    start 1 --join "$(raft 0)"
+    spawn_member 0
+    spawn_member 1 --join "$(raft 0)"
     logs 1 "it has data, which it would lose by joining"
     run ! is_member 1
     crash 1
-    start 1
+    spawn_member 1
     wait_until counts 1 1
 }
 
@@ -83,14 +74,15 @@ in_map() {
         boot $n --map "$(url 0)"
     done
     healthy
-    created 0
+    must 0 'CREATE DATABASE x'
     write_point 0 1
-    read -r -a new < <(free_ports 4)
     crash 0 1 2
     # Two exchange their raft addresses, and only one address is given.
-    ports=("${new[@]:0:3}" 0 "${new[3]}" "${ports[6]}" "${ports[5]}")
+    addresses=("$(raft 7)" "$(raft 2)" "$(raft 1)")
+    raft() { echo "${addresses[$1]}"; }
+    ports=("${ports[@]:4}")
     for n in 0 1 2; do
-        start $n --join "$(raft 0)" --map "$(url 0)" --backup-bind none
+        spawn_member $n --join "$(raft 0)" --map "$(url 0)"
     done
     for n in 0 1 2; do
         wait_until is_at $n
@@ -106,12 +98,12 @@ in_map() {
         boot $n --map "$(url 0)"
     done
     healthy
-    created 0
+    must 0 'CREATE DATABASE x'
     crash 2
     cp -a node2 node3
     boot 2 --map "$(url 0)"
     ready 2
-    write_point 2 1
+    retry write_point 2 1
     boot 3 --map "$(url 0)"
     logs 3 "the member at $(raft 2) has the same id"
     wait_until write_point 2 2
@@ -120,50 +112,49 @@ in_map() {
     wait_until status_is 0 3
     grep -F "$(raft 2)" table
     run ! in_map "$(url 3)"
-    [ "$(curl -s -o body -w '%{http_code}' "$(url 3)/health")" = 503 ]
-    grep -F 'is a copy' body
+    responds 503 3 health 'is a copy'
 }
 
 @test "a copy of a node without peers does not take its URL in the map" {
-    local alone=(--cluster-key '' --backup-bind none --map "$(url 0)")
-    start 0 "${alone[@]}"
-    start 1 "${alone[@]}"
+    local alone=(--cluster-key '' --map "$(url 0)")
+    spawn_member 0 "${alone[@]}"
+    spawn_member 1 "${alone[@]}"
     ready 0 1 --groups 2
-    created 1
+    must 1 'CREATE DATABASE x'
     wait_until in_map "$(url 1)"
     crash 1
     cp -a node1 node2
-    start 1 "${alone[@]}"
+    spawn_member 1 "${alone[@]}"
     ready 1
     write_point 1 1
-    start 2 "${alone[@]}"
+    spawn_member 2 "${alone[@]}"
     logs 2 "the member at $(url 1)/ has the same id"
     wait_until in_map "$(url 1)"
     run ! write_point 2 2
     grep -F 'is a copy' body
     # Another name for the same port is no copy.
     crash 1
-    start 1 "${alone[@]}" --url "http://localhost:${ports[1]}"
+    spawn_member 1 "${alone[@]}" --url "http://localhost:${ports[1]}"
     wait_until in_map "http://localhost:${ports[1]}"
 }
 
 @test "a node that is not let in logs why" {
-    start 0 --backup-bind none
+    spawn_member 0
     head -c 32 /dev/urandom | base64 >other
-    start 1 --backup-bind none --join "$(raft 0)" --cluster-key other
-    start 2 --backup-bind none --join "localhost:${ports[6]}"
-    start 3 --backup-bind none --join "$(raft 0)"
+    spawn_member 1 --join "$(raft 0)" --cluster-key other
+    spawn_member 2 --join "localhost:$((ports[2] + 1))"
+    spawn_member 3 --join "$(raft 0)"
     wait_until is_at 3
     wait_until is_member 3
-    retry tsm-cluster -H "$(url 0)" remove "$(raft 3)"
+    retry cluster remove "$(raft 3)"
     logs 1 "the handshake with $(raft 0) fails: it has another cluster key"
     logs 2 '--join names only this node itself'
     logs 3 'it has been removed'
     crash 2 3 0
-    start 2 --backup-bind none
+    spawn_member 2
     ready 2
-    created 2
-    start 3 --backup-bind none --join "$(raft 2)"
+    must 2 'CREATE DATABASE x'
+    spawn_member 3 --join "$(raft 2)"
     logs 3 'only an empty directory can join another group'
 }
 
@@ -171,7 +162,7 @@ in_map() {
     for n in 0 1; do
         openssl req -x509 -newkey ed25519 -nodes -subj "/CN=$n" -keyout $n.key -out $n.pem
         cat $n.pem 0.pem >$n.ca
-        start $n --backup-bind none --cluster-key '' --join "$(raft 0)" \
+        spawn_member $n --cluster-key '' --join "$(raft 0)" \
             --raft-tls-certificate $n.pem --raft-tls-key $n.key --raft-tls-ca $n.ca
     done
     logs 1 'unknown ca'
@@ -180,11 +171,11 @@ in_map() {
 @test "a node listens at one address and advertises another, but no wildcard" {
     local n=0 host
     for host in '' 0.0.0.0 '[::]'; do
-        start $n --backup-bind none --raft-bind "$(raft $n)" --raft-address "$host:${ports[n + 4]}"
+        spawn_member $n --raft-bind "$(raft $n)" --raft-address "$host:$((ports[n] + 1))"
         ready $n
-        created $n
-        curl -s "$(url $n)/cluster/status" | grep -F "\"$(uname -n):${ports[n + 4]}\""
-        : <"/dev/tcp/127.0.0.1/${ports[n + 4]}"
+        must $n 'CREATE DATABASE x'
+        curl -s "$(url $n)/cluster/status" | grep -F "\"$(uname -n):$((ports[n] + 1))\""
+        : <"/dev/tcp/127.0.0.1/$((ports[n] + 1))"
         crash $n
         n=$((n + 1))
     done

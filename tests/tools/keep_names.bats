@@ -201,11 +201,11 @@ END
 }
 
 @test "a proxy keeps the names and types, also of a split measurement" {
-    cluster
+    start_cluster --continuous-interval 100ms
     FROM=(--host "$(url 2)")
     tsm-query "${FROM[@]}" "CREATE DATABASE x; $HOURLY"
-    tsm-cluster -H "$(url 0)" place x.f --by h
-    tsm-cluster -H "$(url 0)" place x.wide --by h
+    cluster place x.f --by h
+    cluster place x.wide --by h
     ingest <<<"$POINTS"
     shows "$COPY $HOURS" 'result written=5i 0'
     shows "SELECT last(*) AS * FROM hourly./.*/ $HOURS" "${MEANS[@]}"

@@ -6,8 +6,8 @@ bats_require_minimum_version 1.5.0
 load group
 
 alone() {
-    launch 0 tsm-raftd -d node0 --backup-bind none "$@"
-    ask_all 0 'CREATE DATABASE x'
+    start_node 0 "$@"
+    must 0 'CREATE DATABASE x'
 }
 
 # fleet HOSTS STEPS: rows with ten fields, in the files batch-*, 10,000 each.
@@ -52,8 +52,7 @@ has_file() {
     is_full() { curl -s "$(url "$n")/metrics" | awk '/^tsmkit_proxy_pending_bytes/ && $NF > 24e6' | grep .; }
     for kind in --cluster --backend; do
         n=$((n + 1))
-        tsm-proxy -d "proxy$n" --bind "127.0.0.1:${ports[n]}" "$kind" "$(url 0)" --memory 256M 2>>"log$n" 3>&- &
-        pids[n]=$!
+        spawn "$n" tsm-proxy -d "node$n" "$kind" "$(url 0)" --memory 256M
         retry write_point "$n" 1
         kill -STOP "${pids[0]}"
         send 24 "$n" >statuses 3>&- &
@@ -133,10 +132,10 @@ has_file() {
 }
 
 @test "a leader on a large machine flushes before a smaller member's memory is full" {
-    start 0
-    start 1 --join "$(raft 0)" --memory 512M
+    spawn_member 0
+    spawn_member 1 --join "$(raft 0)" --memory 512M
     ready 0 1
-    ask_all 0 'CREATE DATABASE x'
+    must 0 'CREATE DATABASE x'
     # 320 MB in memory, and little in the log.
     python3 -c 'for i in range(5000): print("m,n=%d s=\"%s\" 1" % (i, "x" * 64000))' |
         split -l 50 --filter "curl -sf --data-binary @- '$(url 0)/write?db=x'"
@@ -167,12 +166,10 @@ has_file() {
     strings 40000
     [ "$(send 1)" = "20 204" ]
     run ! has_file '*.tsm*'
-    kill -KILL "${pids[0]}"
-    wait "${pids[0]}" || true
+    crash 0
     alone
     [ "$(value 'SELECT count(s) FROM m')" = 40000 ]
-    kill "${pids[0]}"
-    wait "${pids[0]}"
+    stop 0
     rm -r node0
     alone
     strings 10

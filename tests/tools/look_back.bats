@@ -115,14 +115,14 @@ check_old_source() {
 # split_cluster [PROGRAMS]: both data sets are split over two groups, and `ask` goes to their proxy.
 split_cluster() {
     local key fields date
-    cluster "$@"
+    second_release=${1-} start_cluster
     ask() {
         tsm-query -H "$(url 2)" -b x -f csv --no-header --precision rfc3339 "$1" >rows || return
         sed 's/T00:00:00Z//' rows | paste -sd ' '
     }
     ask 'CREATE DATABASE x'
-    tsm-cluster -H "$(url 0)" place x.m --by h
-    tsm-cluster -H "$(url 0)" place x.d --by h
+    cluster place x.m --by h
+    cluster place x.d --by h
     { readings && changed_types; } | while read -r key fields date; do
         echo "$key $fields $(date -ud "$date" +%s)"
     done | curl -fsS "$(url 2)/write?db=x&precision=s" --data-binary @-

@@ -235,11 +235,11 @@ END
 
 @test "a group of release 0.4.0 refuses the functions, and answers the rest" {
     need_release 0.4.0
-    cluster "$old"
+    second_release=$old start_cluster
     ask() { tsm-query -H "$(url 2)" -b x -f csv --no-header --precision s "$1"; }
     ask 'CREATE DATABASE x'
-    tsm-cluster -H "$(url 0)" place x.m 2
-    tsm-cluster -H "$(url 0)" place x.s --by h
+    cluster place x.m 2
+    cluster place x.s --by h
     printf '%s v=1 1706745600\n' m s,h={a..l} |
         curl -fsS "$(url 2)/write?db=x&precision=s" --data-binary @-
     refuses <<END

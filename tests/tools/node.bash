@@ -9,9 +9,9 @@ answers() {
 # serve OPTION…: with $grouped as a group of one.
 serve() {
     if [ -n "${grouped-}" ]; then
-        start 0 "$@"
+        spawn_member 0 "$@"
     else
-        spawn 0 tsm-raftd -d node0 --backup-bind none "$@"
+        spawn_node 0 "$@"
     fi
     wait_until answers 0
     cat log0

@@ -312,7 +312,8 @@ last_segment() {
         rm -rf data
         cp -r copy data
         at=$(((end + 7) / 8 * 8))
-        head -c "$cut" /dev/urandom | dd of="$segment" bs=1 seek="$at" conv=notrunc status=none
+        python3 -c "import os, random; os.write(1, random.Random($cut).randbytes($cut))" |
+            dd of="$segment" bs=1 seek="$at" conv=notrunc status=none
         start_daemon
         [[ $(query "$select_all") == *'[["1970-01-01T00:00:00.000001Z",1.1]]'* ]]
         [ "$(write 'm f=2 2000')" = 204 ]

@@ -79,15 +79,17 @@ months_are_true() {
 }
 
 @test "the recipes through a proxy, with the meters split over two groups" {
-    if [ -n "${SANITIZER-}" ]; then cluster; else need_clock && at '2024-12-31 22:00' cluster; fi
+    local clock=()
+    [ -n "${SANITIZER-}" ] || { need_clock && clock=(at '2024-12-31 22:00'); }
+    "${clock[@]}" start_cluster --continuous-interval 100ms
     export TSM_HOST
     TSM_HOST=$(url 2)
     home 'CREATE DATABASE home WITH SHARD DURATION 10w'
     local split splits=('energy,meter' {grid,pump,battery}',building' 'rack,host' 'billed,tariff')
     for split in "${splits[@]}"; do
-        tsm-cluster -H "$(url 0)" place "home.${split%,*}" --by "${split#*,}"
+        cluster place "home.${split%,*}" --by "${split#*,}"
     done
-    tsm-cluster -H "$(url 0)" place home.price 2
+    cluster place home.price 2
     curl -fsS "$TSM_HOST/write?db=home&precision=s" --data-binary "@$BATS_FILE_TMPDIR/points"
     for n in 0 1; do
         curl -fsS "$(url $n)/query?db=home&local=true&q=SHOW+SERIES" >series

@@ -63,7 +63,7 @@ says() {
     cp second.pem ca.pem
     wait_until grep -q 'was read again' log0
     stop 1
-    start 1 "${certified[@]}"
+    spawn_member 1 "${certified[@]}"
     formed
 }
 
@@ -71,8 +71,7 @@ says() {
     local node=https://127.0.0.1:${ports[0]}
     issue first '' && issue second '' && issue third '' && issue own second
     cp first.pem ca.pem
-    spawn 0 tsm-raftd -d node0 --backup-bind none --tls-certificate own.pem --tls-key own.key \
-        --ca-file ca.pem
+    spawn_node 0 --tls-certificate own.pem --tls-key own.key --ca-file ca.pem
     wait_until says "$node" 'ready for' --cacert second.pem
     for issuer in third first; do
         issue own $issuer

@@ -1,21 +1,18 @@
 #!/usr/bin/env bats
 # tests/tools/scrub.bats: tsm-cluster scrub, and the repairs that backups and verify start.
-# shellcheck disable=SC2030,SC2031,SC2154,SC2317 # each test has its own pids; see group.bash
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154,SC2317 # each test has its own pids
 bats_require_minimum_version 1.5.0
 
 load group
 
-IDLE=(--compact-interval 0s --scrub-interval 0s --backup-bind none)
-
-flush() {
-    curl -sf -X POST --unix-socket "node$1/raftd.sock" http://localhost/flush
-}
+node_options=(--compact-interval 0s --scrub-interval 0s)
 
 # one_file N…: these nodes have the data file $file, of which `intact` is a copy.
 one_file() {
     local n
     tsm-query -d node0 'CREATE DATABASE x'
-    seq 9000 | awk '{print "m value=" rand(), $1}' | tsm-ingest -q -d "node$1" -b x
+    seq 9000 | awk 'BEGIN {srand(1)} {print "m value=" rand(), $1}' |
+        tsm-ingest -q -d "node$1" -b x
     flush "$1"
     file=$(cd "node$1" && ls data/x/autogen/*/*.tsm)
     cp "node$1/$file" intact
@@ -42,14 +39,14 @@ rot() {
 # Prints the node that a backup of the cluster reads.
 backup_source() {
     local n text
-    text=$(tsm-cluster -H "$(url 0)" -n backup whole)
+    text=$(cluster -n backup whole)
     for n in 0 1 2; do
         [[ $text != *"from $(url $n)/"* ]] || echo $n
     done
 }
 
 @test "scrub repairs every member, and its status tells of damage and of absent members" {
-    start_group "${IDLE[@]}"
+    start_group
     one_file 0 1 2
     rot 0 2
     run -0 tsm-cluster -d node1 -n scrub
@@ -68,14 +65,14 @@ backup_source() {
 }
 
 @test "on a single daemon, scrub names the damage and a remedy that works" {
-    launch 0 tsm-raftd -d node0 "${IDLE[@]}"
+    start_node 0
     one_file 0
     tsm-cluster -d node0 backup saved
     rot 0
     run -5 tsm-cluster -d node0 scrub
     [[ $output == *"$file"*"tsm-inspect repair"*--from* ]]
     tsm-inspect repair --from saved node0
-    run -0 tsm-cluster -H "$(url 0)" scrub
+    run -0 cluster scrub
     [ "$output" = 'the daemon: files checked: 1, damaged: 0, repaired: 0' ]
     curl -s -X POST "$(url 0)/cluster/scrub?shard=7" | grep 'no shard 7'
     curl -s -X POST "$(url 0)/cluster/scrub?shard=x" | grep 'must be a number'
@@ -88,7 +85,7 @@ backup_source() {
         -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out tls.pem
     export TSM_PASSWORD=secret
     for n in 0 1; do
-        start $n "${IDLE[@]}" --auth --tls-certificate tls.pem --tls-key tls.key --ca-file tls.pem \
+        spawn_member $n --auth --tls-certificate tls.pem --tls-key tls.key --ca-file tls.pem \
             --map "$first" -u root
     done
     wait_until tsm-cluster -d node0 -n scrub
@@ -106,7 +103,7 @@ backup_source() {
 
 @test "scrub does not pass a member of release 0.5.0 as checked" {
     need_release 0.5.0
-    start_mixed_group start "${IDLE[@]}"
+    start_mixed_group
     run -75 tsm-cluster -d node0 scrub
     [[ $output == *"$(raft 2): not checked"*'after 0.5.0'* ]]
     run -1 tsm-cluster -d node2 scrub
@@ -114,9 +111,9 @@ backup_source() {
 }
 
 @test "verify and each kind of backup start the repair of what they find" {
-    start 0 "${IDLE[@]}" --map "$(url 0)" --backup-bind "127.0.0.1:${ports[3]}"
-    start 1 "${IDLE[@]}" --map "$(url 0)" --join "$(raft 0)"
-    start 2 "${IDLE[@]}" --map "$(url 0)" --join "$(raft 0)"
+    spawn_member 0 --map "$(url 0)" --backup-bind "127.0.0.1:${ports[3]}"
+    spawn_member 1 --map "$(url 0)" --join "$(raft 0)"
+    spawn_member 2 --map "$(url 0)" --join "$(raft 0)"
     formed
     one_file 0 1 2
     for operand in node1 "node1/$file"; do
@@ -130,7 +127,7 @@ backup_source() {
     cmp intact "local/$file"
     tsm-inspect verify local
     rot "$(backup_source)"
-    run -0 tsm-cluster -H "$(url 0)" backup whole
+    run -0 cluster backup whole
     [[ $output == *'has checked shard 1'* ]]
     tsm-inspect verify whole
     mkdir pool
@@ -147,7 +144,7 @@ backup_source() {
 }
 
 @test "the backup of a cluster passes over a frozen member" {
-    start_group "${IDLE[@]}" --map "$(url 0),$(url 1),$(url 2)"
+    start_group --map "$(url 0),$(url 1),$(url 2)"
     one_file 0 1 2
     frozen=$(backup_source)
     other=$(((frozen + 1) % 3))
@@ -158,10 +155,10 @@ backup_source() {
 }
 
 @test "a member that has lost a file does not acknowledge a point that the others reject" {
-    start_group "${IDLE[@]}"
+    start_group
     one_file 0 1 2
     stop 2
-    start 2 "${IDLE[@]}"
+    spawn_member 2
     formed
     rm "node2/$file"
     run curl -s -w '%{http_code}' -d 'm value="text" 1' "$(url 2)/write?db=x"
@@ -171,7 +168,7 @@ backup_source() {
 }
 
 @test "a tail that all members have lost comes back by the command that scrub names" {
-    start_group "${IDLE[@]}"
+    start_group
     one_file 0 1 2
     mkdir pool
     retry tsm-cluster -d node0 lead "$(raft 0)"
@@ -180,7 +177,7 @@ backup_source() {
     wait_until evicted
     for n in 1 2 0; do stop $n; done
     rm node?/data/x/autogen/1/*.tail
-    for n in 0 1 2; do start $n "${IDLE[@]}"; done
+    for n in 0 1 2; do spawn_member $n; done
     wait_until status_is 1 3
     run -5 tsm-cluster -d node1 scrub
     [[ $output == *'repair --from URL DIR'*pool* && $output != *accept-loss* ]]

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/shift.bats: shift(), with days and hours that only one of the two ranges has.
-# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids, for group.bash
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids
 bats_require_minimum_version 1.5.0
 
 load statements
@@ -141,10 +141,10 @@ END
 }
 
 @test "a proxy shifts a split measurement" {
-    cluster "$BUILD"
+    start_cluster
     ask() { tsm-query -H "$(url 2)" -b x -f csv --no-header --precision s "$1"; }
     ask 'CREATE DATABASE x'
-    tsm-cluster -H "$(url 0)" place x.m --by h
+    cluster place x.m --by h
     printf '%s v=1 1709164800\n' m,h={a..l} | # 29 February 2024
         curl -fsS "$(url 2)/write?db=x&precision=s" --data-binary @-
     local march

@@ -1,11 +1,10 @@
 #!/usr/bin/env bats
 # tests/tools/short_forms.bats: IN, BETWEEN, round(x, n), date_part() compared with text, and days
 # where clocks change at midnight.
-# shellcheck disable=SC2016,SC2030,SC2031,SC2034,SC2154 # parameters have a $; group.bash sets names
+# shellcheck disable=SC2016,SC2030,SC2031,SC2034,SC2154 # parameters have a $; bats sets names
 bats_require_minimum_version 1.5.0
 
-load group
-load rows
+load statements
 
 MONTH="date_part('month', time)"
 

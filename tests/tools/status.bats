@@ -8,17 +8,17 @@ load group
 # shows STATUS PATTERN
 shows() {
     local status=0
-    tsm-cluster -H "$(url 0)" status >table || status=$?
+    cluster status >table || status=$?
     [ "$status" = "$1" ] && grep -q "$2" table
 }
 
 @test "a fourth member leaves the group healthy, unless its disk is full" {
     start_group
-    start 3 --join "$(raft 0)"
+    spawn_member 3 --join "$(raft 0)"
     wait_until shows 0 ' learner '
     run ! grep -F -e '-0.0 s' table
     crash 3
-    start 3 --reserve 100%
+    spawn_member 3 --reserve 100%
     wait_until shows 3 ' learner .*its disk is full'
 }
 
@@ -28,20 +28,15 @@ shows() {
     wait_until test -e server
     for pair in 500:1 503:75 504:75; do
         echo "${pair%:*}" >server.does
-        run "-${pair#*:}" tsm-cluster -H "$(url 0)" store remove "$(url 1)"
+        run "-${pair#*:}" cluster store remove "$(url 1)"
     done
 }
 
 # behind_gate N OPTION…: the others reach member N through a relay, which is process 7.
 behind_gate() {
-    python3 "$BATS_TEST_DIRNAME/gate.py" "${ports[$1 + 4]}" "${ports[7]}" 3>&- &
+    python3 "$BATS_TEST_DIRNAME/gate.py" "$((ports[$1] + 1))" "${ports[7]}" 3>&- &
     pids[7]=$!
-    start "$@" --raft-bind "127.0.0.1:${ports[7]}"
-}
-
-# answers N PATH PATTERN: of the body, which is followed by the status code.
-answers() {
-    curl -s -w ' %{http_code}' "$(url "$1")/$2" >body && grep -q "$3" body
+    spawn_member "$@" --raft-bind "127.0.0.1:${ports[7]}"
 }
 
 # waits N TEXT OPTION…
@@ -50,28 +45,24 @@ waits() {
     [[ $output == *"$2"* ]]
 }
 
-is_cut_off() {
-    status_is "$1" 3 && grep -q "$(raft 2) .*cut off" table
-}
-
 @test "a member of an idle group that can only send is cut off, and stops a rolling restart" {
-    start 0
-    start 1 --join "$(raft 0)"
+    spawn_member 0
+    spawn_member 1 --join "$(raft 0)"
     behind_gate 2 --join "$(raft 0)"
     formed
     kill -STOP "${pids[7]}"
-    wait_until answers 2 health 'lost its group.* 503'
-    answers 2 ping 204
+    wait_until responds 503 2 health 'lost its group'
+    gives 204 2 ping
     for n in 0 1; do
-        wait_until is_cut_off $n
+        wait_until is_marked $n 2 'cut off'
         wait_until waits $n "2 of 3 voters are ready: member $(raft 2): cut off" --voters 3
-        answers $n metrics "^tsmkit_member_ready{member=\"$(raft 2)\"} 0"
-        wait_until answers $n health ' 200'
+        has_metric $n "tsmkit_member_ready{member=\"$(raft 2)\"} 0"
+        wait_until gives 200 $n health
     done
-    run -75 tsm-cluster -H "$(url 0)" remove "$(raft 1)"
+    run -75 cluster remove "$(raft 1)"
     retry tsm-query -H "$(url 0)" 'CREATE DATABASE x'
     for n in 0 1; do
-        wait_until answers $n metrics "^tsmkit_member_behind_seconds{member=\"$(raft 2)\"} [1-9]"
+        wait_until has_metric $n "tsmkit_member_behind_seconds{member=\"$(raft 2)\"} [1-9].*"
     done
     kill -CONT "${pids[7]}"
     formed
@@ -79,18 +70,18 @@ is_cut_off() {
     wait_until write_point 2 1
 }
 
-@test "a member with a closed port is cut off, also if it or its leader is of the last release" {
-    need_release last
-    PATH=$old:$PATH start 0
-    start 1 --join "$(raft 0)"
-    PATH=$old:$PATH start 2 --join "$(raft 0)"
+@test "a member with a closed port is cut off, also if it or its leader is of release 0.5.0" {
+    need_release 0.5.0
+    PATH=$old:$PATH spawn_member 0
+    spawn_member 1 --join "$(raft 0)"
+    PATH=$old:$PATH spawn_member 2 --join "$(raft 0)"
     formed
     wait_until status_is 1 0
     stop 2
-    PATH=$old:$PATH start 2 --raft-bind "127.0.0.1:${ports[7]}"
+    PATH=$old:$PATH spawn_member 2 --raft-bind "127.0.0.1:${ports[7]}"
     for n in 0 1; do
         retry tsm-cluster -H "$(url 1)" lead "$(raft $n)"
-        wait_until is_cut_off 1
+        wait_until is_marked 1 2 'cut off'
     done
 }
 
@@ -100,11 +91,11 @@ is_cut_off() {
     touch gate
     behind_gate 0
     ready 0
-    start 1 --join "$(raft 0)"
+    spawn_member 1 --join "$(raft 0)"
     wait_until shows 3 "$(raft 1) .*joining ([1-3]\.. of [34]\.. MB)"
-    wait_until answers 1 health 'joining: it has fetched [1-3]\.. of .* 503'
+    wait_until responds 503 1 health 'joining: it has fetched [1-3]\.. of '
     wait_until waits 1 joining
-    run -3 tsm-cluster -H "$(url 1)" status
+    wait_until tells 3 '.state == "degraded"' -H "$(url 1)"
     rm gate
     ready 1
     [ "$(count 1)" = 4000 ]
@@ -112,10 +103,10 @@ is_cut_off() {
     stop 1
     rm node1/data/x/autogen/*/*.tsm
     touch gate
-    start 1
+    spawn_member 1
     wait_until shows 3 "$(raft 1) .*has damaged files ([1-3]\.. of [34]\.. MB; files to repair: 1)"
     wait_until waits 1 'has damaged files'
-    wait_until answers 1 health 'damaged file.* 200'
+    wait_until responds 200 1 health 'damaged file'
     rm gate
     ready 1
     [ "$(count 1)" = 4000 ]
@@ -129,19 +120,17 @@ tells() {
 }
 
 @test "the status at a node and at a proxy covers all groups, with logins and TLS" {
-    read -ra ports < <(free_ports 10)
+    take_ports 10
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node \
         -addext subjectAltName=IP:127.0.0.1 -keyout key.pem -out cert.pem 2>/dev/null
     url() { echo "https://127.0.0.1:${ports[$1]}"; }
     tsm-query -d node3 "CREATE USER a WITH PASSWORD 'p' WITH ALL PRIVILEGES"
     export SSL_CERT_FILE=$PWD/cert.pem TSM_USER=a TSM_PASSWORD=p
     secure=(--auth --tls-certificate cert.pem --tls-key key.pem)
-    spawn 3 tsm-raftd -d node3 "${secure[@]}" --map "$(url 3)"
+    spawn_node 3 "${secure[@]}" --map "$(url 3)"
     ready 3
-    start 0 "${secure[@]}" --map "$(url 3)"
-    for n in 1 2; do start $n "${secure[@]}" --map "$(url 3)" --join "$(raft 0)"; done
-    ready 0 --voters 3
-    spawn 8 tsm-raftd -d node8 "${secure[@]}" --map "$(url 3)"
+    start_group "${secure[@]}" --map "$(url 3)"
+    spawn_node 8 "${secure[@]}" --map "$(url 3)"
     spawn 9 tsm-proxy -d spool "${secure[@]}" --cluster "$(url 3)"
     places=(--data=node3 "--host=$(url 3)" "--host=$(url 9)")
     for place in "${places[@]}"; do

@@ -49,7 +49,7 @@ filled_group() {
     tsm-raftd --flush -d node2
     refused tsm-ingest -d node2 -b x point
     retry tsm-ingest -H "$(url 0)" -b x point
-    start 2
+    spawn_member 2
     wait_until has node2 2
 }
 
@@ -58,7 +58,7 @@ filled_group() {
     filled_group
     stop 2
     cp -a node2 copy
-    start 2
+    spawn_member 2
     formed
     retry tsm-cluster -d node1 remove "$(raft 0)"
     stop 0
@@ -77,7 +77,7 @@ filled_group() {
     stop 1
     has node1 1
     tsm-ingest -d node1 -b x point
-    start 1
+    spawn_member 1
     ready 1
     has node1 2
 }

@@ -1,9 +1,9 @@
 #!/usr/bin/env bats
-# tests/tools/testbed.bats: when the tests repeat a command that changes something.
-# shellcheck disable=SC2154 # testbed.bash sets root
+# tests/tools/testbed.bats: when the tests repeat a command, and what they wait for.
+# shellcheck disable=SC2034,SC2154 # testbed.bash sets root
 # bats file_tags=quick
 bats_require_minimum_version 1.5.0
-load ../lib/testbed
+load ../lib/servers
 
 # in_turn WORD…: the n-th call prints the n-th word.
 in_turn() {
@@ -52,4 +52,25 @@ was_called() {
 from testbed import retry
 for last in 0, 1, -9:
     assert retry(iter((75, 75, last, 2)).__next__, "a command", status=int) == last'
+}
+
+@test "leader follows a handover, and all_applied waits for a member that lags" {
+    take_ports 4
+    node_options=("$FIXED_LEADER")
+    start_group
+    [ "$(leader 2)" = 0 ]
+    retry tsm-cluster -d node0 lead "$(raft 1)"
+    [ "$(leader 2)" = 1 ]
+    stop 2
+    retry tsm-query -d node1 'CREATE DATABASE late'
+    spawn_member 2 --raft-bind "$(raft 3)" # no entry reaches it there
+    wait_until group_status 2 .committed
+    all_applied 0 1
+    TEST_PATIENCE=1 run -1 all_applied
+    stop 2
+    spawn_member 2
+    all_applied
+    curl -s "$(url 2)/query?q=SHOW+DATABASES" | grep '"late"'
+    crash 1
+    TEST_PATIENCE=0 run -1 leader 2
 }

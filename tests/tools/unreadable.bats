@@ -60,7 +60,7 @@ one_file() {
 @test "a daemon whose scrub meets a bad sector names the file, and goes on" {
     need_bad_sector
     one_file none
-    bad "$file" 9000 start 0 --backup-bind none --scrub-interval 1s --compact-interval 0s
+    bad "$file" 9000 spawn_member 0 --scrub-interval 1s --compact-interval 0s
     wait_until grep -q "damage.*${file##*/}" log0
     ready 0
     write_point 0 1
@@ -72,7 +72,7 @@ one_file() {
     for dense in none all; do
         one_file $dense
         cp -p "$file" intact
-        start 0 --backup-bind none --compact-interval 0s
+        spawn_member 0 --compact-interval 0s
         wait_until answers h2
         mv answer right
         for size in -200 8192 0; do # the first one may raise no signal

@@ -1,15 +1,13 @@
 #!/usr/bin/env bats
 # tests/tools/upgrade.bats: groups of earlier releases, with evicted and dense files.
-# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; group.bash sets names
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own environment
 bats_require_minimum_version 1.5.0
 load group
 load dense
 
-member() {
-    start "$@" --backup-bind none --memory 64M --flush-interval 300ms --compact-interval 200ms
-}
+node_options=(--memory 64M --flush-interval 300ms --compact-interval 200ms)
 
-put() {
+put_rows() {
     rows "$1" "$2" | tee -a written | tsm-ingest -q -H "$(url 0)" -b x
 }
 
@@ -35,22 +33,18 @@ old_group() {
     need_release "$1"
     local PATH=$old:$PATH
     mkdir pool
-    member 0 "${@:2}"
-    member 1 --join "$(raft 0)"
-    member 2 --join "$(raft 0)"
+    spawn_member 0 "${@:2}"
+    spawn_member 1 --join "$(raft 0)"
+    spawn_member 2 --join "$(raft 0)"
     formed
     [ $# -eq 1 ] || wait_until guarded node0
-    put 0 6000
+    put_rows 0 6000
     wait_until all_have '*.tsm'
     wait_until evict
-    put 7000 1000
+    put_rows 7000 1000
     wait_until all_have '*.tsm'
-    tsm-query -H "$(url 0)" -b x "DELETE WHERE host = 'h1'"
+    retry must 0 "DELETE WHERE host = 'h1'"
     sed -i /host=h1/d written
-}
-
-has_level() {
-    curl -s "$(url "$1")/metrics" | grep -qx "tsmkit_raft_level $2"
 }
 
 # Each member has all points, first as a daemon and then as a directory.
@@ -65,8 +59,7 @@ is_whole() {
         curl -s "$(url $n)/metrics" | grep -x 'tsmkit_scrub_damaged_total 0'
     done
     for n in 0 1 2; do
-        kill "${pids[n]}"
-        wait "${pids[n]}"
+        stop "$n"
         tsm-inspect verify -q "node$n"
         tsm-query -d "node$n" -b x -f line 'SELECT * FROM m' | cmp wanted -
     done
@@ -75,10 +68,10 @@ is_whole() {
 
 starts_after_crash() {
     old_group "$@"
-    put 8000 10
+    put_rows 8000 10
     crash 0 1 2
-    for n in 0 1 2; do member $n; done
-    for n in 0 1 2; do wait_until has_level $n 6; done
+    for n in 0 1 2; do spawn_member $n; done
+    for n in 0 1 2; do wait_until has_metric $n 'tsmkit_raft_level 6'; done
     is_whole
 }
 
@@ -88,6 +81,10 @@ starts_after_crash() {
 
 @test "a killed group of 0.4.0 with dense and evicted files opens whole" {
     starts_after_crash 0.4.0 --dense all
+}
+
+@test "a killed group of 0.5.0 with dense and evicted files opens whole" {
+    starts_after_crash 0.5.0 --dense all
 }
 
 @test "a killed group of the last release with dense and evicted files opens whole" {
@@ -111,24 +108,21 @@ write_on() {
     progress() { rm -f progress && wait_until test -e progress; }
     old_group 0.4.0 --dense all
     [ "$(head -qc 4 pool/x/*/*/*.tsm)" = TSMD ]
-    "$old/tsm-proxy" -d spool --bind "127.0.0.1:${ports[3]}" \
-        --cluster "$(url 0),$(url 1),$(url 2)" 2>>log3 3>&- &
-    pids[4]=$!
+    PATH=$old:$PATH start_proxy 3 --cluster "$(url 1),$(url 2)"
     wait_until curl -sf "$(url 3)/health"
     write_on 3>&- &
-    pids[3]=$!
+    pids[4]=$!
     for n in 1 0 2; do
         progress
-        has_level $n 4
-        kill "${pids[n]}"
-        wait "${pids[n]}"
-        member $n
+        has_metric $n 'tsmkit_raft_level 4'
+        stop "$n"
+        spawn_member $n
         wait_until status_is $n 0
     done
-    for n in 0 1 2; do wait_until has_level $n 6; done
+    for n in 0 1 2; do wait_until has_metric $n 'tsmkit_raft_level 6'; done
     progress
     touch enough
-    wait "${pids[3]}"
+    wait "${pids[4]}"
     is_whole
     for n in 0 1 2; do only_dense "node$n"; done
 }
@@ -138,9 +132,9 @@ write_on() {
         all_have '*-000000003.tsm' &&
             [ "$(cksum node?/data/x/*/*/*.tsm | cut -d ' ' -f 1 | uniq | wc -l)" -eq 1 ]
     }
-    need_release last
-    start_mixed_group member
-    awk 'BEGIN {for (t = 0; t < 604800; t += 10)
+    need_release 0.5.0
+    start_mixed_group
+    awk 'BEGIN {srand(1); for (t = 0; t < 604800; t += 10)
         printf "m v=%.4f %d000000000\n", rand(), 1609718400 + t}' >written
     curl -sSf "$(url 0)/query" --data-urlencode 'q=CREATE DATABASE x'
     curl -sSf --data-binary @written "$(url 0)/write?db=x"
@@ -162,26 +156,26 @@ write_on() {
         "time_weighted_mean(v, 5m) $rest" "mean(*) AS * $rest" "max(v) $rest shift(1d)"
         "max(a.max) INTO t FROM $side AS a JOIN $side AS b USING (time) GROUP BY time(1h)")
     need_release 0.5.0
-    PATH=$old:$PATH member 1
-    member 0 --join "$(raft 1)"
-    member 2 --join "$(raft 1)"
+    PATH=$old:$PATH spawn_member 1
+    spawn_member 0 --join "$(raft 1)"
+    spawn_member 2 --join "$(raft 1)"
     formed
-    tsm-query -H "$(url 0)" 'CREATE DATABASE x'
+    retry must 0 'CREATE DATABASE x'
     for n in "${!selects[@]}"; do
         run ! create "$n"
         [[ $output == *'needs level 6'* ]]
     done
 
     crash 2
-    PATH=$old:$PATH member 2
+    PATH=$old:$PATH spawn_member 2
     formed
     crash 2
     tsm-inspect verify node2 # It must not take the downgrade for an older copy of the directory.
-    member 2
+    spawn_member 2
     formed
 
     crash 1
-    member 1
+    spawn_member 1
     formed
     for n in "${!selects[@]}"; do wait_until create "$n"; done
 }

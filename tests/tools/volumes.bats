@@ -32,10 +32,6 @@ files_on_other_disk() {
     find "$OTHER_DISK/$BATS_TEST_NUMBER".* -name '*.tsm' | wc -l
 }
 
-has() {
-    [ "$(count "$1")" = "$2" ]
-}
-
 # Root reads everything, unless it gives that up.
 plain_user() {
     if [ "$(id -u)" -eq 0 ]; then
@@ -66,7 +62,7 @@ plain_user() {
     run -0 plain_user tsm-compact -d node0
     plain_user tsm-raftd -d node0 --bind "127.0.0.1:${ports[0]}" 2>log0 3>&- &
     pids[0]=$!
-    wait_until has 0 3
+    wait_until counts 0 3
     ask_all 0 'DROP DATABASE x' | grep -v error
     [ -z "$(find node0 -name lost+found -prune -o -name '*.tsm' -print)" ]
     find node0 -name lost+found -prune | sort | diff before -
@@ -106,8 +102,8 @@ plain_user() {
         echo mine >node0/data/z/autogen/readme
         [ "$(files_on_other_disk)" -eq 9 ]
         if $served; then
-            start 0
-            wait_until has 0 3
+            spawn_member 0
+            wait_until counts 0 3
         fi
         tsm-query -d node0 'DROP SHARD 1; DROP DATABASE y; DROP DATABASE z'
         [ "$(files_on_other_disk)" -eq 2 ]
@@ -131,9 +127,9 @@ plain_user() {
     link node1/data/x/autogen/1
     link node1/data/y
     mkdir node1/data/lost+found
-    start 0
-    start 1 --join "$(raft 0)" --scrub-interval 1s
-    wait_until has 1 2
+    spawn_member 0
+    spawn_member 1 --join "$(raft 0)" --scrub-interval 1s
+    wait_until counts 1 2
     [ "$(files_on_other_disk)" -eq 4 ]
     [ -d node1/data/x/autogen/3 ]
     [ -d node1/data/lost+found ]
@@ -141,5 +137,5 @@ plain_user() {
     printf xx | dd of="node1/$file" bs=1 seek=10 conv=notrunc status=none
     wait_until cmp -s "node0/$file" "node1/$file"
     [ "$(files_on_other_disk)" -eq 4 ]
-    wait_until has 1 2
+    wait_until counts 1 2
 }

@@ -2,10 +2,10 @@
 # tests/tools/wait.bats: tsm-cluster wait.
 # shellcheck disable=SC2034,SC2154 # the helpers use login, and set ports
 bats_require_minimum_version 1.5.0
-load ../lib/testbed
+load ../lib/cluster
 
 setup() {
-    enter_test 6
+    enter_test 3
 }
 
 times_out() {
@@ -19,36 +19,30 @@ misses() {
     wait_until times_out "$@"
 }
 
-node() {
-    launch "$1" tsm-raftd -d "node$1" --backup-bind none "${@:2}"
-}
-
 @test "a group: a leader, the voters and the feature version" {
-    member() { node "$1" --cluster-key key --raft-address "127.0.0.1:${ports[$1 + 3]}" "${@:2}"; }
-    head -c 32 /dev/urandom | base64 >key
     misses "${ports[0]}" 0
-    member 0
+    spawn_member 0
     ready 0
     misses '1 of 3 voters answer' 0 --voters 3
-    for n in 1 2; do member $n --join "127.0.0.1:${ports[3]}"; done
+    for n in 1 2; do spawn_member $n --join "$(raft 0)"; done
     ready 2 --voters 3
     curl -s "$(url 2)/metrics" >metrics
     [ "$(grep -c '^tsmkit_member_voter.* 1$' metrics)" = 3 ]
     grep -x 'tsmkit_raft_level [6-9]' metrics
     crash 0 1 2
-    member 2
+    spawn_member 2
     misses 'no leader' 2
 }
 
 @test "a cluster with logins: the map at nodes and at a proxy" {
     tsm-query -d node0 "CREATE DATABASE x; CREATE USER a WITH PASSWORD 'p' WITH ALL PRIVILEGES"
     login=a:p
-    node 1 --map "$(url 0)"
+    start_node 1 --map "$(url 0)"
     misses 'no map with this group' 1
-    node 0 --auth --map "$(url 0)"
+    start_node 0 --auth --map "$(url 0)"
     TSM_PASSWORD=p launch 2 tsm-proxy -d spool --auth -u a --cluster "127.0.0.1:${ports[0]}"
     ready 2 --groups 2
-    tsm-cluster -H "$(url 0)" place x.m 2
+    cluster place x.m 2
     curl -sSf "$(url 2)/write?db=x" -d $'m v=1\nnew v=1'
     misses '2 of 3 groups' 2 --groups 3
     misses '1 of 3 members of group 1' 2 --groups 2 --voters 3
@@ -57,15 +51,15 @@ node() {
 }
 
 @test "a node with logins waits for its first administrator" {
-    node 0 --auth
+    start_node 0 --auth
     misses 'the first administrator has not been created' 0
 }
 
-@test "a node and a proxy of the last release" {
-    need_release last
+@test "a node and a proxy of release 0.5.0" {
+    need_release 0.5.0
     PATH=$old:$PATH
-    node 0 --map "$(url 0)"
-    launch 1 tsm-proxy -d spool --cluster "$(url 0)"
+    start_node 0 --map "$(url 0)"
+    start_proxy 1
     ready 0 1 --groups 1
     curl -sSf "$(url 1)/query" -d 'q=CREATE DATABASE x'
     curl -sSf "$(url 1)/write?db=x" -d 'm v=1'

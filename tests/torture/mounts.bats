@@ -3,10 +3,10 @@
 # and exfat-fuse. Run it as root, under `unshare -m`.
 # shellcheck disable=SC2154
 bats_require_minimum_version 1.5.0
-load ../lib/testbed
+load ../lib/cluster
 
 setup() {
-    enter_test 8
+    enter_test 4
     PATH=$PATH:/usr/sbin:/sbin
     mkdir below disk
 }
@@ -47,34 +47,25 @@ tools() {
     [ ! -e disk/t/data/a/autogen/1 ]
 }
 
-member() {
-    RUNTIME_DIRECTORY=$PWD spawn "$1" tsm-raftd -d "disk/n$1" --backup-bind none \
-        --cluster-key key --raft-address "127.0.0.1:${ports[$1 + 4]}" "${@:2}"
-}
-
-proxy() {
-    launch 3 tsm-proxy -d disk/spool --cluster "$(url 0),$(url 1)"
-}
-
 servers() {
-    (umask 077 && head -c 32 /dev/urandom | base64 >key)
-    member 0
+    local proxy=(-d disk/spool --cluster "$(url 1)")
+    RUNTIME_DIRECTORY=$PWD spawn_member 0 -d disk/n0
     ready 0
     tsm-ingest -q -H "$(url 0)" -b a <<<'m v=1 1'
     tsm-cluster -d disk/n0 backup saved
     has_sum -dsaved 1
     stop 0
-    member 0
+    RUNTIME_DIRECTORY=$PWD spawn_member 0 -d disk/n0
     ready 0
-    member 1 --join "127.0.0.1:${ports[4]}"
-    proxy
+    RUNTIME_DIRECTORY=$PWD spawn_member 1 -d disk/n1 --join "$(raft 0)"
+    start_proxy 3 "${proxy[@]}"
     ready 1 3
     crash 0 1
     curl -sSf "$(url 3)/write?db=a&consistency=any" -d 'm v=2 2'
     crash 3
-    member 0
-    member 1
-    proxy
+    RUNTIME_DIRECTORY=$PWD spawn_member 0 -d disk/n0
+    RUNTIME_DIRECTORY=$PWD spawn_member 1 -d disk/n1
+    start_proxy 3 "${proxy[@]}"
     wait_until has_sum "-H$(url 1)" 3
     ask "-H$(url 0)" 'DROP DATABASE A'
     has_sum "-H$(url 0)" 3
@@ -83,7 +74,7 @@ servers() {
     exec 8<"${files[0]}"
     ask "-H$(url 0)" 'DROP DATABASE a'
     stop 0
-    member 0 8<&-
+    RUNTIME_DIRECTORY=$PWD spawn_member 0 -d disk/n0 8<&-
     ready 0
     exec 8<&-
     wait_until test ! -e disk/n0/data/a -a ! -e disk/n1/data/a
