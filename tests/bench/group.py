@@ -7,7 +7,7 @@ TROUBLES: how often the leader gets each signal (default 3).
 """
 
 import base64
-import http.client
+import contextlib
 import json
 import os
 import shutil
@@ -22,10 +22,10 @@ sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
 sys.dont_write_bytecode = True
 
 import influxd  # noqa: E402
-from raftd import Raftd, unite  # noqa: E402
+from daemons import Group, connect, exchange, request  # noqa: E402
+from raftd import Raftd  # noqa: E402
 from results import BENCH, DEVICES, ROWS, WORK, Results, fresh, megabytes, ratio, seconds  # noqa: E402
 from measure import Failed, cpu_of, peak_memory_of, run  # noqa: E402
-from testbed import leader_of, start_group  # noqa: E402
 
 Raftd.patience = 600  # new members get all files
 WRITERS = 8
@@ -33,29 +33,12 @@ TROUBLES = int(os.environ.get("TROUBLES", "3"))  # of each kind
 PAIRS = 5  # runs of two versions, one after the other
 
 
-class Group:
-    """Three nodes, all of them voters."""
-
-    def __init__(self, data=None):
-        self.data = data  # of the first one
-
-    def __enter__(self):
-        directories = self.data or fresh("node0"), fresh("node1"), fresh("node2")
-        self.nodes = unite([Raftd(directory, "-q") for directory in directories])
-        start_group(self.nodes)
-        self.nodes[0].execute("CREATE DATABASE bench")
-        return self
-
-    def __exit__(self, *exc):
-        for node in self.nodes:
-            node.kill()
-
-    def leader(self):
-        return leader_of(self.nodes)
-
-    def others(self):
-        leader = self.leader()
-        return [n for n in self.nodes if n is not leader]
+@contextlib.contextmanager
+def three_nodes(data=None):
+    directories = data or fresh("node0"), fresh("node1"), fresh("node2")
+    with Group([Raftd(directory, "-q") for directory in directories]) as group:
+        group.nodes[0].execute("CREATE DATABASE bench")
+        yield group
 
 
 # ---- ingest -------------------------------------------------------------------------------------
@@ -80,8 +63,8 @@ def measure_ingest(results, path):
             server.execute("CREATE DATABASE bench")
             figures[name] = measure_load([server], server, path)
     for name in ("the leader", "a follower"):
-        with Group() as group:
-            leader, others = group.leader(), group.others()
+        with three_nodes() as group:
+            leader, others = group.leader(), group.followers()
             figures["a group, through " + name] = measure_load([leader] + others, leader if name == "the leader" else others[0], path)
     results.figures["ingest"] = figures
     theirs = figures["one influxd"]
@@ -107,11 +90,10 @@ class Writer(threading.Thread):
         self.pause, self.ends = 0.0, False
 
     def run(self):
-        connection, last = http.client.HTTPConnection("127.0.0.1", self.node.port, timeout=60), time.monotonic()
+        connection, last = connect(self.node.port), time.monotonic()
         while not self.ends:
-            connection.request("POST", "/write?db=bench", "p,writer=%d v=%di %d" % (self.number, self.written, self.written + 1))
-            answer = connection.getresponse()
-            answer.read()
+            line = "p,writer=%d v=%di %d" % (self.number, self.written, self.written + 1)
+            answer = exchange(connection, "POST", "/write?db=bench", line)
             if answer.status == 204:
                 self.written += 1
                 self.pause = max(self.pause, time.monotonic() - last)
@@ -125,7 +107,7 @@ class Writer(threading.Thread):
 
 
 def measure_trouble(group, trouble):
-    leader, others = group.leader(), group.others()
+    leader, others = group.leader(), group.followers()
     writers = [Writer(others[i % 2], i) for i in range(WRITERS)]
     before = [count(group, w.number) for w in writers]
     for w in writers:
@@ -139,7 +121,7 @@ def measure_trouble(group, trouble):
         w.join(60)
     if leader.process.poll() is None:
         leader.process.send_signal(signal.SIGCONT)
-    start_group(group.nodes)
+    group.start()
     lost = sum(count(group, w.number) != max(w.written, b) for w, b in zip(writers, before))
     return {"pause": max(w.pause for w in writers), "refused": sum(w.refused for w in writers),
             "failed": sum(w.failed for w in writers), "wrong counts": lost, "written": sum(w.written for w in writers)}
@@ -148,15 +130,14 @@ def measure_trouble(group, trouble):
 def count(group, writer):
     """Of one writer's points, by a member that did not lead."""
     path = "/query?db=bench&consistency=strong&q=SELECT+count(v)+FROM+p+WHERE+writer='%d'" % writer
-    connection = http.client.HTTPConnection("127.0.0.1", group.others()[0].port, timeout=60)
-    connection.request("GET", path)
-    found = json.loads(connection.getresponse().read())["results"][0].get("series")
+    response = request(group.followers()[0].port, "GET", path)
+    found = json.loads(response.body)["results"][0].get("series")
     return found[0]["values"][0][1] if found else 0
 
 
 def measure_pauses(results):
     results.table("The leader is lost under 8 writers through the others", ["", "longest pause", "refused", "failed", "wrong counts"])
-    with Group() as group:
+    with three_nodes() as group:
         for name, sig in (("kill -9", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP), ("SIGTERM", signal.SIGTERM)):
             got = [measure_trouble(group, lambda node, s=sig: node.process.send_signal(s) or (s == signal.SIGSTOP or node.process.wait()))
                    for _ in range(TROUBLES)]
@@ -172,11 +153,10 @@ def measure_pauses(results):
 # ---- a member that was away ---------------------------------------------------------------------
 
 def measure_absence(results, path):
-    with Group() as group:
-        leader, away = group.leader(), group.others()[0]
-        door = group.others()[1]
-        away.process.send_signal(signal.SIGKILL)
-        away.process.wait()
+    with three_nodes() as group:
+        leader, away = group.leader(), group.followers()[0]
+        door = group.followers()[1]
+        away.kill()
         load(door, path)
         written, memory = DEVICES * ROWS, peak_memory_of(leader.process.pid)
         writer = Writer(door, 0)
@@ -247,7 +227,7 @@ def measure_join(results):
     for i in range(2):
         shutil.rmtree(fresh("copy%d" % i), ignore_errors=True)
     start = time.monotonic()
-    with Group(data) as group:
+    with three_nodes(data) as group:
         took = time.monotonic() - start
         memory = [peak_memory_of(n.process.pid) for n in group.nodes]
     results.figures["join"] = {"megabytes": amount, "seconds": took, "cp": copied, "memory": memory}
@@ -261,8 +241,8 @@ def measure_join(results):
 
 def measure_backup(results, path):
     """The same rows are written once more while a backup is made: as hard links, and as copies."""
-    with Group() as group:
-        node = group.others()[0]
+    with three_nodes() as group:
+        node = group.followers()[0]
         load(node, path)
         alone = load(node, path)
         results.table("A backup of %d rows while 8 clients write" % (DEVICES * ROWS), ["", "took", "rows per second", "p99 of a write"])

@@ -15,10 +15,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "interop"))
 
 from devices import (  # noqa: E402
     answer, ask, certificate, client_of, connect, listening, memory_of, post)
+from daemons import Proxy  # noqa: E402
 from influxd import Influxd  # noqa: E402
 from peers import Victoria  # noqa: E402
 from raftd import Raftd  # noqa: E402
-from tsmproxy import Proxy  # noqa: E402
 
 CONNECTIONS = 2000
 COLUMNS = (0, False), (CONNECTIONS, False), (CONNECTIONS, True)

@@ -9,16 +9,13 @@ times include storing the points. Environment: BUILD, MEASUREMENTS, and MEMORY o
 """
 
 import os
-import re
 import sys
 import tempfile
-import urllib.error
-import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "interop"))
 sys.dont_write_bytecode = True
 
-from cluster import Proxy  # noqa: E402
+from daemons import Cluster, request  # noqa: E402
 
 BATCH, SINGLES = 5000, 500
 
@@ -30,27 +27,24 @@ def cpu_us(server):
 
 
 def post(proxy, path, body):
-    url = "http://127.0.0.1:%d/%s" % (proxy.port, path)
-    try:
-        urllib.request.urlopen(url, body.encode(), 90).close()
-    except urllib.error.HTTPError as error:
-        sys.exit("%s: %s" % (error, error.read().decode()))
+    form = {"Content-Type": "application/x-www-form-urlencoded"}
+    if (response := request(proxy.port, "POST", "/" + path, body, form)).status >= 400:
+        sys.exit("%d: %s" % (response.status, response.body.decode()))
 
 
 def snapshots(node):
-    with urllib.request.urlopen("http://127.0.0.1:%d/metrics" % node.port, timeout=90) as answer:
-        return int(re.search(rb"^tsmkit_raft_snapshots_total\S* (\d+)", answer.read(), re.M)[1])
+    return node.metric("tsmkit_raft_snapshots_total")
 
 
 def until_snapshots(proxy):
-    before = [snapshots(node) for node in proxy.groups]
-    while any(snapshots(node) == old for node, old in zip(proxy.groups, before, strict=True)):
+    before = [snapshots(node) for node in proxy.nodes]
+    while any(snapshots(node) == old for node, old in zip(proxy.nodes, before, strict=True)):
         yield
 
 
 def create(proxy, first, requests, each):
     """Prints the CPU time for one measurement. Returns the new number of measurements."""
-    servers, n = [*proxy.groups, proxy], first
+    servers, n = [*proxy.nodes, proxy], first
     before = [cpu_us(s) for s in servers]
     for _ in requests:
         names = (i * 2654435761 % 2**32 for i in range(n, n + each))  # in no order
@@ -75,14 +69,11 @@ def measure(proxy, total):
 
 def main():
     with tempfile.TemporaryDirectory() as directory:
-        proxy = Proxy(directory)
-        for node in proxy.groups:
+        proxy = Cluster(directory)
+        for node in proxy.nodes:
             node.options += ("--memory", os.environ.get("MEMORY", "64M"))
-        proxy.start()
-        try:
+        with proxy:
             complete = measure(proxy, int(os.environ.get("MEASUREMENTS", "200000")))
-        finally:
-            proxy.stop()
     sys.exit(0 if complete else "measurements are missing")
 
 

@@ -16,12 +16,10 @@ sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
                 os.path.join(os.path.dirname(os.path.abspath(__file__)), "../interop")]
 sys.dont_write_bytecode = True
 
-from cluster import Proxy as Cluster  # noqa: E402
+from daemons import SMALL, Cluster, Group, Proxy, share_map  # noqa: E402
 from measure import cpu_of, run  # noqa: E402
-from raftd import Raftd, unite  # noqa: E402
+from raftd import Raftd  # noqa: E402
 from results import BENCH, BUILD, DEVICES, ROWS, WORK, Results, fresh, ratio  # noqa: E402
-from testbed import start_group  # noqa: E402
-from tsmproxy import Proxy  # noqa: E402
 
 # Clients, rows of a request, requests.
 LOADS = [(1, 1, 3000), (8, 10, 10000), (8, 1000, DEVICES * ROWS // 1000)]
@@ -84,8 +82,8 @@ def milliseconds(server, query):
 def ask(results, path):
     """The group is one of a cluster, so that the proxy itself carries out the queries."""
     results.table("Queries through tsm-proxy, and straight to the group; median of %d" % TIMES, ["query", "straight", "through the proxy"])
-    with Cluster(fresh("asked"), groups=1) as proxy:
-        group = proxy.groups[0]
+    group = Raftd(fresh("asked"), *SMALL)
+    with Cluster(fresh("asking"), "--query-memory", "512M", servers=share_map([group])) as proxy:
         proxy.execute("CREATE DATABASE db")
         run([os.path.join(BENCH, "load"), "--clients", "4", "--batch", "5000", "http://127.0.0.1:%d/write?db=db" % proxy.port, path],
             timeout=1800)
@@ -102,11 +100,10 @@ def load_group(programs, proxied, path, clients, batch, separate):
         cores = sorted(os.sched_getaffinity(0))
         stack.callback(os.sched_setaffinity, 0, cores)
         os.sched_setaffinity(0, (cores[1:] or cores) if separate else cores)
-        nodes = unite([Raftd(fresh("node%d" % i), "-q", "--backup-bind", "none") for i in range(3)])
+        nodes = [Raftd(fresh("node%d" % i), "-q", "--backup-bind", "none") for i in range(3)]
         for node in nodes:
             node.program = os.path.join(programs, "tsm-raftd")
-            stack.callback(node.kill)
-        door = leader = start_group(nodes)
+        door = leader = stack.enter_context(Group(nodes)).leader()
         leader.execute("CREATE DATABASE db")
         os.sched_setaffinity(0, cores[:1] if separate else cores)
         if proxied:

@@ -306,7 +306,7 @@ def chosen(variable, known):
 
 def main():
     start, results, notes, wrong = time.monotonic(), Results(), [], []
-    influxd.Influxd.patience = 600  # a start after a kill reads the log
+    influxd.Service.patience = 600  # a start after a kill reads the log
     parts, peers = chosen("PARTS", PARTS), []
     for peer in chosen("PEERS", ["dense", "beside", "duckdb", "victoria", "influxd"]):
         if why := why_missing(peer):

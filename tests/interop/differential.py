@@ -38,14 +38,13 @@ sys.path.insert(0, HERE)
 sys.dont_write_bytecode = True
 
 import known  # noqa: E402
-from cluster import Proxy as ClusterProxy  # noqa: E402
+from daemons import Cluster  # noqa: E402
 from falsify import falsify  # noqa: E402
 from generator import AgedWorld, World  # noqa: E402
 from harness import Failure, difference, excerpt, must, query, report, tool  # noqa: E402
 from influxd import Influxd, available, go_version  # noqa: E402
-from raftd import Group, Raftd  # noqa: E402
+from raftd import Follower, Raftd  # noqa: E402
 from testbed import retry  # noqa: E402
-from tsmproxy import Proxy  # noqa: E402
 
 EPOCHS = ["", "", "ns", "ms", "s"]
 
@@ -108,38 +107,29 @@ class Daemon(Asked, Raftd):
             self.start()
 
 
-class Members(Asked, Group):
+class Members(Asked, Follower):
+    fixed_leader = False
+
     def disturb(self, rng):
         if rng.random() < 0.1:
             self.restart(rng.randrange(3), rng.random() < 0.5)
 
 
-class Cluster(ClusterProxy, Daemon):
+class Groups(Asked, Cluster):
     def disturb(self, rng):
         pass
 
 
-class Split(Cluster):
+class Split(Groups):
     pass
 
 
-class Servers(Asked, Proxy):
+class Servers(Asked, Cluster):
     """A proxy in front of two influxd. One of them may miss writes; then it gets them from the spool."""
 
     def __init__(self, directory):
-        self.servers = [Influxd(directory + "-%d" % i, processors=1) for i in range(2)]
-        super().__init__(directory)
-
-    def start(self):
-        for server in self.servers:
-            server.start()
-        self.options = [x for server in self.servers for x in ("--backend", "http://127.0.0.1:%d" % server.port)]
-        return super().start()
-
-    def stop(self):
-        super().stop()
-        for server in self.servers:
-            server.stop()
+        servers = [Influxd(directory + "-%d" % i, processors=1) for i in range(2)]
+        super().__init__(directory, servers=servers)
 
     def disturb(self, rng):
         away = [server for server in self.servers if server.process is None]
@@ -153,7 +143,7 @@ class Aged(Daemon):
     pass
 
 
-KINDS = {"--http": Daemon, "--group": Members, "--groups": Cluster, "--split": Split,
+KINDS = {"--http": Daemon, "--group": Members, "--groups": Groups, "--split": Split,
          "--servers": Servers, "--aged": Aged}
 
 

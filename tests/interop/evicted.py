@@ -15,18 +15,16 @@ import shutil
 import sys
 import tempfile
 import time
-import urllib.request
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 sys.dont_write_bytecode = True
 
+from daemons import Cluster, request, share_map  # noqa: E402
 from fronts import node  # noqa: E402
 from generator import FIELDS, SECOND, Measurement, World  # noqa: E402
 from harness import excerpt, must, query, report  # noqa: E402
 from raftd import Raftd  # noqa: E402
-from testbed import free_port  # noqa: E402
-from tsmproxy import Proxy  # noqa: E402
 
 ROWS = 120000  # of a world: small files are not worth a question to a store
 
@@ -42,20 +40,16 @@ class Large(Measurement):
 
 class Stores:
     def __init__(self, work):
-        self.processes, self.urls = [], []
-        for i in range(3):
-            store = Raftd(os.path.join(work, "s%d" % i), "--role", "store").start()
-            self.processes.append(store.process)
-            self.urls.append("http://127.0.0.1:%d" % store.port)
+        self.nodes = [Raftd(f"{work}/s{i}", "--role", "store").start() for i in range(3)]
+        self.urls = [store.url for store in self.nodes]
 
     def figures(self):
         """(questions answered, bytes sent) by those that are alive"""
-        all = [json.load(urllib.request.urlopen(u + "/status", timeout=5)) for u, p in zip(self.urls, self.processes) if p.poll() is None]
+        all = [json.loads(request(n.port, "GET", "/status").body) for n in self.nodes if n.process]
         return sum(s["scans"] for s in all), sum(s["sent"] for s in all)
 
     def kill(self, number):
-        self.processes[number].kill()
-        self.processes[number].wait()
+        self.nodes[number].kill()
 
 
 def fill(world, path, rng):
@@ -78,11 +72,9 @@ def fill(world, path, rng):
 
 def through_proxy(stack, directory):
     """What asks the directory, with the result of harness.query()."""
-    port = free_port()
-    group = node(directory, "--map", "127.0.0.1:%d" % port, "--retention-interval", "0s", "--pool-cache", "0")
-    group.fixed = port
-    stack.enter_context(group)
-    proxy = stack.enter_context(Proxy(directory + "-spool", "--cluster", "127.0.0.1:%d" % port, "--query-memory", "512M"))
+    nodes = share_map([node(directory, "--retention-interval", "0s", "--pool-cache", "0")])
+    proxy = Cluster(directory + "-proxy", "--query-memory", "512M", servers=nodes)
+    stack.enter_context(proxy)
     return lambda text: (*proxy.query(text, "d"), b"")
 
 

@@ -7,29 +7,22 @@ import contextlib
 import os
 
 import influxd
+from daemons import SMALL, Cluster, share_map
 from harness import must
 from raftd import Raftd
-from testbed import free_port
-from tsmproxy import Proxy
 
 ONE_GROUP, GROUPS, BACKEND = KINDS = ("one group", "two groups", "backend")
 ADMIN = "CREATE USER boss WITH PASSWORD '%s' WITH ALL PRIVILEGES"
 
 
 def node(directory, *options):
-    return Raftd(directory, "--backup-bind", "none", "--memory", "64M", *options)
+    return Raftd(directory, *SMALL, *options)
 
 
-def place(proxy, *arguments, login=""):
+def place(proxy, *words, login=""):
     """With two groups: places a measurement. login: "user:password@"."""
     if len(proxy.servers) > 1:
-        must(
-            "tsm-cluster",
-            "-H",
-            "http://%s127.0.0.1:%d" % (login, proxy.servers[0].port),
-            "place",
-            *arguments,
-        )
+        must("tsm-cluster", "-H", proxy.servers[0].url.replace("//", "//" + login), "place", *words)
 
 
 def servers_of(kind, directory, nodes, backend):
@@ -37,17 +30,11 @@ def servers_of(kind, directory, nodes, backend):
         return [influxd.Influxd(os.path.join(directory, "influxd"), **backend)]
     if kind == ONE_GROUP:
         return [node(os.path.join(directory, "node"), *nodes)]
-    port = free_port()
-    servers = [
-        node(os.path.join(directory, "group%d" % i), "--map", "127.0.0.1:%d" % port, *nodes)
-        for i in (1, 2)
-    ]
-    servers[0].fixed = port
-    return servers
+    return share_map([node(os.path.join(directory, "group%d" % i), *nodes) for i in (1, 2)])
 
 
 @contextlib.contextmanager
-def front(kind, directory, proxy=(), nodes=(), backend=None, make=Proxy, password=None):
+def front(kind, directory, proxy=(), nodes=(), backend=None, make=Cluster, password=None):
     """The proxy; its `servers` are behind it. proxy, nodes: options; backend: those of Influxd.
     password: all ask for a login, and "boss" with this password is the administrator."""
     directory = os.path.join(directory, kind.replace(" ", "-"))
@@ -60,27 +47,12 @@ def front(kind, directory, proxy=(), nodes=(), backend=None, make=Proxy, passwor
     servers = servers_of(
         kind, directory, [*login, *nodes], dict(backend or {}, auth=bool(password))
     )
+    result = make(directory, *login, *proxy, servers=servers)
     with contextlib.ExitStack() as stack:
-        for server in servers:
+        for server in *servers, result:
             stack.callback(server.kill)
-            if password and server is servers[0]:  # there is no map before the administrator
-                server.launch()
-                server.execute(ADMIN % password)
-                if kind != BACKEND:
-                    server.ready()
-            else:
-                server.start()
-        result = make(
-            os.path.join(directory, "spool"),
-            "--backend" if kind == BACKEND else "--cluster",
-            "http://127.0.0.1:%d" % servers[0].port,
-            *login,
-            *proxy,
-        )
-        stack.callback(result.kill)
-        result.servers = servers
         result.user = password and ("boss", password)
-        result.start().ready(*["--groups", 2] * (kind == GROUPS))
+        result.start()
         result.user = None
         yield result
 

@@ -21,9 +21,9 @@ import tempfile
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 
-import cluster  # noqa: E402
 import laws_generator as g  # noqa: E402
 import laws_values  # noqa: E402
+from daemons import Cluster  # noqa: E402
 from harness import Failure, must, report  # noqa: E402
 from laws_case import Case, Row, Skipped, by_series, column, valued  # noqa: E402
 from raftd import Raftd  # noqa: E402
@@ -251,7 +251,7 @@ def start_stores(stack, points):
         "files": Raftd(work + "/files", "--jobs", "1"),
         "memory": Raftd(work + "/memory", "--query-memory", "4M"),
         "dense": Raftd(work + "/dense", "--jobs", "3"),
-        "split": cluster.Proxy(work + "/split")}.items()}
+        "split": Cluster(work + "/split")}.items()}
     stores["files"].execute("CREATE DATABASE target WITH SHARD DURATION 1000d")
     stores["split"].execute(CREATE % 100)
     for name in "d.m", "d.changed":
@@ -259,7 +259,7 @@ def start_stores(stack, points):
     load(url("memory"), 1000, points[::-1])
     load(url("dense"), 7, points[1::2] + points[::10])
     load(url("split"), 100, points)
-    for group in stores["split"].groups:
+    for group in stores["split"].nodes:
         if b"values" not in group.query("SELECT count(v) FROM m", "d")[1]:
             raise Failure("a group has no part of the measurement")
     return stores

@@ -21,8 +21,8 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 
-import cluster  # noqa: E402
 import postgres  # noqa: E402
+from daemons import Cluster  # noqa: E402
 from evicted import Stores  # noqa: E402
 from harness import Failure, must, report  # noqa: E402
 from raftd import Raftd  # noqa: E402
@@ -76,11 +76,11 @@ def dense(directory, rows):
 
 @contextlib.contextmanager
 def split(directory, rows):
-    with cluster.Proxy(directory) as server:
+    with Cluster(directory) as server:
         server.execute(CREATE % 250)
         server.cluster("place", "d.m", "--by", "h")
         write(server, rows)
-        for group in server.groups:
+        for group in server.nodes:
             if b"values" not in group.query("SELECT count(v) FROM m", "d")[1]:
                 raise Failure("a group has no part of the measurement")
         yield server

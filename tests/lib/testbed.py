@@ -104,6 +104,11 @@ def end_all():
         process.wait()
 
 
+def tsm_cluster(*words):
+    command = [f"{BUILD}/tsm-cluster", *map(str, words)]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
 class Server:
     """A kind of server adds command(), and answers() if it must do more than listen."""
 
@@ -117,6 +122,9 @@ class Server:
     def log(self):
         with open(self.log_path, errors="replace") as log:
             return log.read()
+
+    def is_running(self):
+        return self.process is not None and self.process.poll() is None
 
     def answers(self):
         with socket.create_connection((self.host, self.port), self.patience):
@@ -154,35 +162,15 @@ class Server:
         """The options by which tsm-cluster reaches the server. A node's socket needs no login."""
         return "-d", self.directory
 
-    def _ask(self, *words):
-        command = map(str, (f"{BUILD}/tsm-cluster", *self.access(), *words))
-        return subprocess.run(list(command), capture_output=True, text=True, check=False)
-
-    def ready(self, *options):
+    def ready(self, *more):
         """Returns after `tsm-cluster wait` with these options."""
-        done = self._ask("wait", "--timeout", f"{self.patience * SLOWDOWN}s", *options)
+        done = tsm_cluster(*self.access(), "wait", f"--timeout={self.patience * SLOWDOWN}s", *more)
         if done.returncode:
             raise Late(f"{self.directory}: {done.stderr}{self.log()[-1000:]}")
         return self
 
     def status(self):
-        return json.loads(self._ask("-f", "json", "status").stdout or "{}")
-
-
-def leader_of(nodes):
-    """Returns the leader that some member knows, or None. A member's address is its `raft`."""
-    leaders = (m["address"] for n in nodes for m in n.status().get("members", ()) if m["leader"])
-    return next((node for raft in leaders for node in nodes if node.raft == raft), None)
-
-
-def start_group(nodes):
-    """Starts the members that are down, waits until all vote and are ready, returns the leader."""
-    for node in nodes:
-        if node.process is None or node.process.poll() is not None:
-            Server.start(node)
-    for node in nodes:
-        node.ready("--voters", len(nodes))
-    return wait_until(lambda: leader_of(nodes), "a leader")
+        return json.loads(tsm_cluster(*self.access(), "-f", "json", "status").stdout or "{}")
 
 
 if __name__ == "__main__":

@@ -3,7 +3,6 @@
 Clients draw a server for each request, a proxy or a node.
 """
 
-import base64
 import contextlib
 import functools
 import random
@@ -15,10 +14,11 @@ import time
 from collections import Counter
 from urllib.parse import urlencode
 
-from machine import Server, connect, exchange, retry, served, wait_for
+from daemons import connect, exchange, healthy_leader, member_options, new_key
+from machine import Server, retry, served, wait_for
 from model import expect, parse
 from network import DOMAIN
-from sites import healthy_leader, metric, query_parameters, results
+from sites import query_parameters, results
 
 ADMIN = "root"
 
@@ -63,21 +63,18 @@ class Part(Server):
     def ask(self, method, path, user=None, body=None, **parameters):
         """`user` is a name and a password, or () for nobody. The default is the administrator."""
         user = (ADMIN, self.site.users[ADMIN]) if user is None else user
-        basic = {"Authorization": b"Basic " + base64.b64encode(":".join(user).encode())}
         target = f"{path}?{urlencode(parameters)}"
         connection, used = self.idle.pop(threading.get_ident(), (None, 0))
         if not connection or time.monotonic() - used > 3:
-            connection = connect(self.port, self.site.tls, self.address)
+            connection = connect(self.port, self.address, self.site.tls)
             self.machine.callback(connection.close)
-        response = exchange(connection, method, target, body, user and basic)
+        response = exchange(connection, method, target, body, user=user)
         self.idle[threading.get_ident()] = connection, time.monotonic()
         return response
 
     def query(self, text, db="", user=None, strong=True, **more):
         more |= query_parameters(text, db, strong)
         return results(served(self.ask("POST", "/query", user, **more), "a statement fails").body)
-
-    metric = metric
 
 
 class Proxy(Part):
@@ -96,7 +93,7 @@ class Node(Part):
     def role(self):
         has_name = self.host != self.address
         return (
-            *("tsm-raftd", "--raft-address", self.raft, "--cluster-key", self.group.key),
+            *("tsm-raftd", *member_options(self, self.group.key)),
             *("--backup-bind", "none", "--retention-interval", "300ms", "--reserve", "1M"),
             *("--scrub-interval", self.scrub_interval),
             *(("--raft-bind", f"{self.address}:{self.raft_port}") if has_name else ()),
@@ -107,9 +104,7 @@ class Node(Part):
 class Group:
     def __init__(self, site, size):
         self.site, self.number, self.pool = site, None, None
-        self.key = site.machine.path("key")
-        self.key.touch(0o600)
-        self.key.write_text(self.key.name * 16)
+        self.key = new_key(site.machine.path("key"))
         self.nodes = [Node(self) for _ in range(size)]
         self.leader = self.nodes[0]
 
@@ -136,7 +131,7 @@ class Group:
         return numbers[0]
 
     def settle(self):
-        self.leader = healthy_leader(self.nodes)
+        self.leader = wait_for("a healthy group", lambda: healthy_leader(self.nodes))
         self.number = wait_for("the group in the map", self.find_number)
 
 

@@ -1,8 +1,8 @@
 """The folders, ports and processes of one run. Leaving the `with` block removes all of them."""
 
 import contextlib
-import http.client
 import itertools
+import json
 import os
 import random
 import shlex
@@ -13,7 +13,9 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+import daemons
 import testbed
+from daemons import request
 from model import Difference, expect
 from network import Loopback
 
@@ -50,32 +52,9 @@ def served(response, kind):
     return response
 
 
-def connect(port, tls=None, host="127.0.0.1"):
-    if tls:
-        return http.client.HTTPSConnection(host, port, timeout=PATIENCE, context=tls)
-    return http.client.HTTPConnection(host, port, PATIENCE)
-
-
-def exchange(connection, method, path, body, headers):
-    connection.request(method, path, body, headers or {})
-    response = connection.getresponse()
-    response.body = response.read()
-    return response
-
-
-def request(port, method, path, body=None, headers=None):
-    """Returns the response of a server on this machine, with its bytes as `body`."""
-    with contextlib.closing(connect(port)) as connection:
-        return exchange(connection, method, path, body, headers)
-
-
 def flush(directory):
     """Asks a daemon to write its files, as the tools do. Returns whether it has."""
-    with contextlib.closing(connect(0)) as connection:
-        connection.sock = socket.socket(socket.AF_UNIX)
-        connection.sock.settimeout(PATIENCE)
-        connection.sock.connect(str(directory / "raftd.sock"))
-        response = exchange(connection, "POST", "/flush", None, None)
+    response = daemons.flush(directory)
     expect(response.status in (204, 503), "a flush fails", response.body)
     return response.status == 204
 
@@ -105,6 +84,12 @@ class Server(testbed.Server):
     def answers(self):
         return self.ask("GET", "/ping")
 
+    def status(self):
+        return json.loads(self.ask("GET", "/cluster/status").body)
+
+    def metric(self, name):
+        return daemons.metric(self.ask("GET", "/metrics"), name)
+
     def settle(self, *options):
         if self.is_new:
             self.ready(*options)
@@ -122,7 +107,7 @@ class Machine(contextlib.ExitStack):
         self.programs = programs
         self.root, self.other_disk = self.folder_on(DISK or fast_disk()), self.folder_on(None)
         self.backup_disk = self.folder_on(BACKUPS) if BACKUPS else self.root
-        kept = "PATH", "LLVM_PROFILE_FILE", "TSM_TEST_ASSERTIONS"
+        kept = "PATH", "LLVM_PROFILE_FILE", "TSM_TEST_ASSERTIONS", "TEST_STRESS_OWNER"
         self.env = {k: v for k, v in os.environ.items() if k in kept or "SAN_OPTIONS" in k}
         self.env["HOME"] = str(self.root)
         self.numbers = itertools.count(1)

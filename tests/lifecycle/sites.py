@@ -6,11 +6,11 @@ A site has `dir`, on which the tools run, and `dirs`, each of which must hold al
 import contextlib
 import json
 import os
-import re
 import signal
 import time
 from urllib.parse import urlencode
 
+from daemons import healthy_leader, member_options, new_key
 from machine import Server, request, retry, served, wait_for
 from model import expect
 
@@ -25,24 +25,6 @@ def results(text):
 
 def query_parameters(text, db, strong):
     return {"q": text, "db": db, "epoch": "ns"} | ({"consistency": "strong"} if strong else {})
-
-
-def metric(server, name):
-    text = server.ask("GET", "/metrics").body.decode()
-    return sum(map(float, re.findall(rf"^{name}\b.* (\S+)$", text, re.MULTILINE)))
-
-
-def healthy_leader(nodes):
-    """Waits until just these nodes vote, and all are well."""
-
-    def look():
-        status = json.loads(nodes[0].ask("GET", "/cluster/status").body)
-        voters = {m["address"]: m for m in status.get("members", ()) if m["role"] == "voter"}
-        expect(voters.keys() == {node.raft for node in nodes}, "other voters", status)
-        expect(status["state"] == "healthy", "not healthy", status)
-        return next((node for node in nodes if voters[node.raft]["leader"]), None)
-
-    return wait_for("a healthy group", look)
 
 
 def http_query(port, text, db="", strong=True):
@@ -154,8 +136,6 @@ class Node(Server):
     def query(self, text, db="", strong=True):
         return http_query(self.port, text, db, strong)
 
-    metric = metric
-
     def command(self):
         return "tsm-raftd", "-d", self.dir, *self.options
 
@@ -177,11 +157,8 @@ class Daemon(Directory):
             node.stop(how)
 
     def wait_for_level(self, level):
-        def reached(node):
-            metrics = str(request(node.port, "GET", "/metrics").body)
-            return int(re.search(r"tsmkit_raft_level (\d+)", metrics)[1]) >= level
-
-        wait_for(f"level {level}", lambda: all(map(reached, self.nodes)))
+        for node in self.nodes:
+            wait_for(f"level {level}", lambda n=node: n.metric("tsmkit_raft_level") >= level)
 
     def upgrade(self):
         for node in self.nodes:
@@ -220,19 +197,15 @@ class Group(Daemon):
         super().__init__(machine, directory)
         self.nodes += [Node(machine, machine.path("member")) for _ in range(2)]
         self.dirs = [node.dir for node in self.nodes]
-        key = machine.path("key")
-        key.touch(0o600)
-        key.write_text("0123456789abcdef" * 4)
+        key = new_key(machine.path("key"))
         for node in self.nodes:
-            node.options += ["--raft-address", node.raft, "--cluster-key", key]
-        for node in self.followers():
-            node.options += ["--join", self.leader.raft]
+            node.options += member_options(node, key, None if node is self.leader else self.leader)
 
     def followers(self):
         return [node for node in self.nodes if node is not self.leader]
 
     def settle(self):
-        self.leader = healthy_leader(self.nodes)
+        self.leader = wait_for("a healthy group", lambda: healthy_leader(self.nodes))
         self.dir = self.leader.dir
         for node in self.nodes:
             node.settle("--voters", 3)

@@ -6,12 +6,11 @@ of its own; else the network stays whole.
 Each writer knows for every point what it may be: the value that was acknowledged last, or that of a request whose outcome nobody
 knows. Such points are left alone until the next look. After each fault all members are asked, and have to agree with the writers
 and with each other. Prints what is wrong, and exits 1 then; prints the longest pause of a writer and the requests that failed.
-Environment: BUILD, SEED (default: the time), OLD: another tsm-raftd, with which all nodes begin. They are upgraded one after
-the other in the course of the time.
+Environment: BUILD, SEED (default: 1), OLD: another tsm-raftd, with which all nodes begin. They are
+upgraded one after the other in the course of the time.
 """
 
 import hashlib
-import http.client
 import json
 import os
 import random
@@ -24,13 +23,14 @@ import threading
 import time
 import urllib.parse
 
-from testbed import BUILD, Server, end_all, free_port, leader_of, start_group, wait_until
+from daemons import NO_RESPONSE, Group, Node, connect, exchange
+from testbed import BUILD, wait_until
 
 HERE = os.path.abspath(__file__)
 SECONDS = float(sys.argv[1]) if len(sys.argv) > 1 else 120
 OLD = os.environ.get("OLD")
 BEGAN = time.monotonic()
-SEED = int(os.environ.get("SEED", time.time()))
+SEED = int(os.environ.get("SEED", 1))
 MEMBERS = 3
 WRITERS = 8
 POINTS = 600  # of a writer
@@ -55,17 +55,13 @@ def own_network():
     command("ip", "link", "set", "bridge", "up")
 
 
-class Node(Server):
-    def __init__(self, number, first):
-        super().__init__("node%d" % number)
-        self.number, self.port = number, free_port()
-        self.host = "10.77.0.%d" % number if NETWORK else "127.0.0.1"
-        self.raft = "%s:%d" % (self.host, free_port())
-        self.join = first.raft if first else None
+class Member(Node):
+    def __init__(self, number):
+        super().__init__("node%d" % number, "--flush-interval", "2s", "--memory", "64M",
+                         "--compact-interval", "3s", "--retention-interval", "1s")
+        self.number, self.host = number, "10.77.0.%d" % number if NETWORK else "127.0.0.1"
         if not os.environ.get("SANITIZER"):  # else nothing can be preloaded
             self.environment = dict(os.environ, LD_PRELOAD=BUILD + "/torture/hang.so", HANG=os.path.abspath("hang%d" % number))
-        self.options = ["--cluster-key", "key", "--flush-interval", "2s", "--memory", "64M", "--compact-interval", "3s",
-                        "--retention-interval", "1s"]
         if NETWORK:
             command("ip", "netns", "add", "node%d" % number)
             command("ip", "link", "add", "wire%d" % number, "type", "veth", "peer", "eth0", "netns", "node%d" % number)
@@ -77,17 +73,15 @@ class Node(Server):
     def inside(self, *words):
         command("ip", "netns", "exec", "node%d" % self.number, *words)
 
-    def program(self):
+    def next_program(self):
         if OLD and time.monotonic() - BEGAN < SECONDS * self.number / (MEMBERS + 1):
             return OLD
         return os.path.join(BUILD, "torture/odd-raftd" if self.number == MEMBERS else "tsm-raftd")  # its strings have other bytes
 
     def command(self):
         words = ["ip", "netns", "exec", "node%d" % self.number] if NETWORK else []
-        self.runs = self.program()
-        words += [self.runs, "-d", "node%d" % self.number, "--bind", "%s:%d" % (self.host, self.port),
-                  "--raft-address", self.raft, *self.options]
-        return words + ["--join", self.join] * bool(self.join)
+        self.program = self.next_program()
+        return words + super().command()
 
     def hang(self, seconds):
         """Its disk takes nothing for so long."""
@@ -111,42 +105,32 @@ class Node(Server):
         return found
 
 
-class Client:
-    """A connection that may be told to talk to another node."""
-
-    def __init__(self, node):
-        self.node, self.connection = node, None
-
-    def request(self, path, body="", timeout=30):
-        """Status, headers and body; None: no answer came, though the server may have got the request."""
-        try:
-            if self.connection is None:
-                self.connection = http.client.HTTPConnection(self.node.host, self.node.port, timeout=timeout)
-                self.connection.connect()
-        except OSError:
-            self.connection = None
-            return 0, {}, b""  # nothing was sent
-        try:
-            self.connection.request("POST", path, body)
-            answer = self.connection.getresponse()
-            return answer.status, answer.headers, answer.read()
-        except (OSError, http.client.HTTPException):
-            self.connection.close()
-            self.connection = None
-            return None
+def post(connection, path, body=""):
+    """Returns the status and the body. Status 0: nothing was sent; 504: the outcome is unknown."""
+    status = 0
+    try:
+        if not connection.sock:
+            connection.connect()
+        status = 504
+        response = exchange(connection, "POST", path, body)
+        return response.status, response.body
+    except NO_RESPONSE:
+        connection.close()
+        return status, b""
 
 
 def query(node, text, deadline=60):
     """The answer of a member, which has to come in time."""
     path = "/query?" + urllib.parse.urlencode({"db": "x", "q": text, "epoch": "s", "consistency": "strong"})
-    answer = wait_until(lambda: (got := Client(node).request(path)) and got[0] == 200 and got, "node %d" % node.number, deadline)
-    return json.loads(answer[2])["results"][0]
+    client = connect(node.port, node.host, timeout=30)
+    answer = wait_until(lambda: (got := post(client, path))[0] == 200 and got, node.url, deadline)
+    return json.loads(answer[1])["results"][0]
 
 
 class Writer(threading.Thread):
-    def __init__(self, number, nodes):
+    def __init__(self, number, nodes, interval=0):
         super().__init__(daemon=True)
-        self.number, self.nodes = number, nodes
+        self.number, self.nodes, self.interval = number, nodes, interval
         self.random = random.Random(SEED * 100 + number)
         self.may_be = [{None} for _ in range(POINTS)]  # values
         self.open = set()  # points of requests without an outcome
@@ -156,40 +140,41 @@ class Writer(threading.Thread):
         self.pause = 0.0
 
     def run(self):
-        client = Client(self.random.choice(self.nodes))
-        last = time.monotonic()
+        node, last = None, time.monotonic()
         while not self.ends:
+            time.sleep(self.interval)
             if not self.run_now.is_set():
                 self.rests.set()
                 self.run_now.wait()
                 self.rests.clear()
                 last = time.monotonic()
-            if client.node not in self.nodes:  # clients have been told to leave it
-                client = Client(self.random.choice(self.nodes))
+            if node not in self.nodes:  # also if clients have been told to leave it
+                node = self.random.choice(self.nodes)
+                client = connect(node.port, node.host, timeout=30)
             points = [p for p in self.random.sample(range(POINTS), BATCH) if p not in self.open]
             if not points:
                 time.sleep(0.01)
                 continue
             self.value += 1
             lines = "\n".join("m,writer=%d value=%di %d" % (self.number, self.value, START + p * 5000) for p in points)
-            answer = client.request("/write?db=x&precision=s", lines)
-            if answer and answer[0] == 204:
+            status, body = post(client, "/write?db=x&precision=s", lines)
+            if status == 204:
                 for p in points:
                     self.may_be[p] = {self.value}
                 self.rows += len(points)
                 self.pause = max(self.pause, time.monotonic() - last)
                 last = time.monotonic()
-            elif answer and answer[0] in (0, 503):
-                self.refused += answer[0] == 503
-            elif answer and answer[0] != 504:
-                raise SystemExit("a write gave %d: %s" % (answer[0], answer[2]))
+            elif status in (0, 503):
+                self.refused += status == 503
+            elif status != 504:
+                raise SystemExit("a write gave %d: %s" % (status, body))
             else:
                 self.unknown += 1
                 for p in points:
                     self.may_be[p] = self.may_be[p] | {self.value}
                 self.open.update(points)
-            if not answer or answer[0] != 204 or self.random.random() < 0.01:
-                client = Client(self.random.choice(self.nodes))
+            if status != 204 or self.random.random() < 0.01:
+                node = None
 
     def compare(self, values, node):
         for p in range(POINTS):
@@ -235,14 +220,15 @@ class Churn(threading.Thread):
                 self.rests.set()
                 self.run_now.wait()
                 self.rests.clear()
-            client = Client(self.random.choice(self.nodes))
+            node = self.random.choice(self.nodes)
+            client = connect(node.port, node.host, timeout=10)
             if self.random.random() < 0.1:
-                client.request("/query?" + urllib.parse.urlencode({"db": "x", "q": self.statement()}), timeout=10)
+                post(client, "/query?" + urllib.parse.urlencode({"db": "x", "q": self.statement()}))
                 continue
             lines = "\n".join('text,part=%d text="%s" %d' % (
                 self.random.randrange(5), "again and again " * self.random.randrange(9), START + p * 5000)
                 for p in self.random.sample(range(POINTS), 100))
-            client.request("/write?precision=s&db=" + self.random.choice("xxy"), lines, timeout=10)
+            post(client, "/write?precision=s&db=" + self.random.choice("xxy"), lines)
 
 
 def check(nodes, writers):
@@ -289,25 +275,16 @@ def check_files(nodes, deadline=60, flushed=3):
         if not all(found and file in found for found in lists))), deadline
 
 
-def metric(node, name):
-    connection = http.client.HTTPConnection(node.host, node.port, timeout=5)
-    connection.request("GET", "/metrics")
-    return sum(int(line.split()[1]) for line in connection.getresponse().read().decode().splitlines() if line.startswith(name))
-
-
 def wait_for_snapshots(nodes):
     """Up to 0.3.0 a member that is killed before its first snapshot numbers its shards anew."""
-    wait_until(lambda: all(metric(node, "tsmkit_raft_snapshots_total") for node in nodes), "snapshots")
+    wait_until(lambda: all(n.metric("tsmkit_raft_snapshots_total") for n in nodes), "snapshots")
 
 
-def leader(nodes):
-    return leader_of(nodes) or nodes[0]
-
-
-def fault(rng, nodes):
+def fault(rng, group):
     """One node has trouble for some seconds. What it was."""
-    due = [n for n in nodes if n.runs != n.program()]
-    node = due[0] if due else leader(nodes) if rng.random() < 0.6 else rng.choice(nodes)
+    nodes = group.nodes
+    due = [n for n in nodes if n.program != n.next_program()]
+    node = due[0] if due else group.leader() if rng.random() < 0.6 else rng.choice(nodes)
     kind = "stop" if due else rng.choice(["kill", "kill", "freeze", "stop", "kill twice"] + ["cut", "cut one way"] * bool(NETWORK) +
                                           ["hang"] * (not os.environ.get("SANITIZER")))
     if kind == "cut":
@@ -344,13 +321,8 @@ def fault(rng, nodes):
 
 def main():
     rng = random.Random(SEED)
-    with open("key", "w") as key:
-        key.write("%064x" % rng.getrandbits(256))
-    nodes = []
-    for i in range(MEMBERS):
-        nodes.append(Node(i + 1, nodes[0] if nodes else None))
-    try:
-        start_group(nodes)
+    nodes = [Member(i + 1) for i in range(MEMBERS)]
+    with Group(nodes) as group:
         query(nodes[-1], "CREATE DATABASE x", 0)
         writers = [Writer(i, nodes) for i in range(WRITERS)]
         writing = writers + [Churn(nodes)]
@@ -362,7 +334,7 @@ def main():
         end, faults, wrong, settled = time.monotonic() + SECONDS, 0, None, []
         while time.monotonic() < end and not wrong:
             time.sleep(rng.uniform(0.5, 2))
-            what = fault(rng, nodes)
+            what = fault(rng, group)
             time.sleep(rng.uniform(0, 2))
             faults += 1
             rest(writing)
@@ -378,11 +350,10 @@ def main():
               % (faults, sum(w.rows for w in writers), sum(w.refused for w in writers), sum(w.unknown for w in writers),
                  max(w.pause for w in writers)))
         print("files were equal after %.1f s on average, %.1f s at most; since the last starts: compactions %s, exchanges %s" % (
-            sum(settled) / max(len(settled), 1), max(settled or [0]), [metric(n, "tsmkit_engine_compactions_total") for n in nodes],
-            [metric(n, "tsmkit_engine_exchanges_total") for n in nodes]))
+            sum(settled) / max(len(settled), 1), max(settled or [0]),
+            [int(n.metric("tsmkit_engine_compactions_total")) for n in nodes],
+            [int(n.metric("tsmkit_engine_exchanges_total")) for n in nodes]))
         return 1 if wrong else 0
-    finally:
-        end_all()
 
 
 if __name__ == "__main__":

@@ -4,10 +4,10 @@ with flushes and compactions beside, and stopped cleanly, or flushed by --flush,
 
 Each writer knows for every point what it may be: the value that was acknowledged last, or, until somebody has looked, that of the
 one request whose answer never came. After each start, and of the files alone after each stop, all points of all writers are
-read and compared. Prints what is wrong; exits 1 when something is. Environment: BUILD, SEED (default: the time).
+read and compared. Prints what is wrong; exits 1 when something is.
+Environment: BUILD, SEED (default: 1). SECONDS only sets the number of rounds.
 """
 
-import http.client
 import json
 import os
 import random
@@ -19,11 +19,12 @@ import threading
 import time
 import urllib.parse
 
-from testbed import Server, free_port
+from daemons import NO_RESPONSE, Node, connect, exchange
+from testbed import BUILD
 
-BUILD = os.environ["BUILD"]
 SECONDS = float(sys.argv[1]) if len(sys.argv) > 1 else 120
-SEED = int(os.environ.get("SEED", time.time()))
+SEED = int(os.environ.get("SEED", 1))
+ROUNDS = round(SECONDS * 1.3)
 WRITERS = 8
 TIMES = 400  # of a writer's points, over three shards
 START = 1500000000
@@ -34,42 +35,19 @@ def tool(name):
     return os.path.join(BUILD, name)
 
 
-class Daemon(Server):
+class Daemon(Node):
     def __init__(self):
-        super().__init__("data")
-        self.port = free_port()
-        self.start().ready()
+        super().__init__("data", "--flush-interval", "300ms", "--memory", "64M")
+        self.fix_port().start().ready()
 
-    def command(self):
-        return [tool("tsm-raftd"), "-d", "data", "--bind", "127.0.0.1:%d" % self.port, "--flush-interval", "300ms", "--memory", "64M"]
-
-    def stop(self):
-        self.process.send_signal(random.choice([signal.SIGTERM, signal.SIGINT]))
-        if random.random() < 0.3:
+    def stop(self, rng):
+        self.process.send_signal(rng.choice([signal.SIGTERM, signal.SIGINT]))
+        if rng.random() < 0.3:
             time.sleep(0.01)
             self.process.send_signal(signal.SIGTERM)
         status = self.process.wait(120)
         if status != 0:
             raise SystemExit("a clean stop gave %d: %s" % (status, self.log()[-2000:]))
-
-
-def request(connection, path, body):
-    """The status and the body, or None when no answer came."""
-    try:
-        connection.request("POST", path, body)
-        answer = connection.getresponse()
-        return answer.status, answer.read()
-    except (OSError, http.client.HTTPException):
-        return None
-
-
-def query(port, text):
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
-    answer = request(connection, "/query?db=db&epoch=s&q=" + urllib.parse.quote(text), "")
-    connection.close()
-    if answer is None or answer[0] != 200:
-        raise SystemExit("%s: %s" % (text, answer))
-    return answer[1]
 
 
 class Writer:
@@ -106,14 +84,15 @@ class Writer:
         return "/write?db=db&precision=s", "\n".join(lines), after
 
     def run(self, port, stop):
-        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+        connection = connect(port)
         while not stop.is_set():
             path, body, after = self.next_request()
             self.doubt = after
-            answer = request(connection, path, body)
-            if answer is None:
+            try:
+                response = exchange(connection, "POST", path, body)
+            except NO_RESPONSE:
                 return
-            status, text = answer
+            status, text = answer = response.status, response.body
             if status in (503, 504):
                 # It may have been on its way when the log failed: what it would have made stays possible.
                 time.sleep(0.01)
@@ -182,8 +161,8 @@ def compact(stop):
 
 def round_of(writers, rng, number):
     daemon = Daemon()
-    query(daemon.port, "CREATE DATABASE db")
-    check_all(writers, query(daemon.port, QUERY), "round %d, after the start" % number)
+    daemon.execute("CREATE DATABASE db")
+    check_all(writers, daemon.query(QUERY, "db", epoch="s")[1], "start of round %d" % number)
     stop = threading.Event()
     threads = [threading.Thread(target=w.run, args=(daemon.port, stop)) for w in writers]
     if rng.random() < 0.4:
@@ -193,7 +172,7 @@ def round_of(writers, rng, number):
     time.sleep(rng.choice([0.02, 0.1, 0.3, 0.7, 1.5]) * rng.random() * 2)
     end = rng.choice(["kill", "kill", "kill", "flush", "stop"])
     if end == "stop":
-        daemon.stop()
+        daemon.stop(rng)
     else:
         daemon.kill()
     stop.set()
@@ -222,17 +201,14 @@ def round_of(writers, rng, number):
 def main():
     rng = random.Random(SEED)
     writers = [Writer(i, SEED * 100 + i) for i in range(WRITERS)]
-    end = time.monotonic() + SECONDS
-    rounds = 0
-    while time.monotonic() < end:
-        round_of(writers, rng, rounds)
-        rounds += 1
+    for number in range(ROUNDS):
+        round_of(writers, rng, number)
     daemon = Daemon()
-    check_all(writers, query(daemon.port, QUERY), "at the end")
-    daemon.stop()
+    check_all(writers, daemon.query(QUERY, "db", epoch="s")[1], "at the end")
+    daemon.stop(rng)
     check_files(writers, "at the end")
     print("%d rounds, %d requests acknowledged, %d points, seed %d" %
-          (rounds, sum(w.acknowledged for w in writers), sum(len(w.known) for w in writers), SEED))
+          (ROUNDS, sum(w.acknowledged for w in writers), sum(len(w.known) for w in writers), SEED))
 
 
 with tempfile.TemporaryDirectory() as work:

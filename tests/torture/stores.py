@@ -12,10 +12,9 @@ import sys
 import tempfile
 import threading
 import time
-import urllib.parse
-import urllib.request
 
-from testbed import BUILD, end_all, free_ports, retry, spawn, wait_until
+from daemons import Node
+from testbed import BUILD, end_all, wait_until
 
 STORES, DIE, BATCH = 9, 6, 20000
 
@@ -24,30 +23,15 @@ def program(name, *args, **more):
     return subprocess.run([os.path.join(BUILD, name), *args], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, **more)
 
 
-def daemon(*args):
-    return spawn([os.path.join(BUILD, "tsm-raftd"), "-q", *args])
-
-
 class Run:
     def __init__(self, work):
-        self.urls = ["http://127.0.0.1:%d" % p for p in free_ports(STORES + 1)]
-        self.url, self.data = self.urls.pop(), os.path.join(work, "data")
-        self.stores = [daemon("--role", "store", "-d", os.path.join(work, "s%d" % i), "--bind", u[7:]) for i, u in enumerate(self.urls)]
-        self.node = daemon("-d", self.data, "--bind", self.url[7:], "--backup-bind", "none", "--store-timeout", "2s",
-                           "--flush-interval", "1s")
+        self.stores = [Node(f"{work}/s{i}", "--role", "store").start() for i in range(STORES)]
+        self.node = Node(f"{work}/data", "--backup-bind", "none", "--store-timeout", "2s",
+                         "--flush-interval", "1s").start()
+        self.urls = [store.url for store in self.stores]
+        self.url, self.data = self.node.url, self.node.directory
         self.batches, self.shipped, self.over = 0, 0, False
         self.failure = None
-
-    def status(self):
-        return json.loads(program("tsm-cluster", "-H", self.url, "-f", "json", "status").stdout or "{}")
-
-    def add_stores(self):
-        for url in self.urls:
-            wait_until(lambda u=url: urllib.request.urlopen(u + "/ping"), url, ignore=OSError)
-            command = "tsm-cluster", "-H", self.url, "store", "add", url
-            done = retry(lambda c=command: program(*c), "the list of stores")
-            if done.returncode:
-                sys.exit("tsm-cluster: %d %s" % (done.returncode, done.stderr))
 
     def write(self):
         while not self.over:
@@ -69,20 +53,21 @@ class Run:
                 return
 
     def has_all_copies(self, replaced):
-        s = self.status()
+        s = self.node.status()
         return s.get("missing_copies") == 0 and sum(t["trouble"] == "silent, replaced" for t in s["stores"]) == replaced
 
     def count(self):
-        q = urllib.parse.urlencode({"db": "db", "q": "SELECT count(x), median(x) FROM m"})
-        with urllib.request.urlopen(self.url + "/query?" + q) as answer:
-            return json.load(answer)["results"][0]["series"][0]["values"][0][1]
+        self.node.connection.close()  # it has been idle for long
+        answer = self.node.execute("SELECT count(x), median(x) FROM m", "db")
+        return json.loads(answer)["results"][0]["series"][0]["values"][0][1]
 
 
 def main():
     work = tempfile.mkdtemp(prefix="stores.")
     run = Run(work)
     try:
-        run.add_stores()
+        for url in run.urls:
+            run.node.order("store", "add", url)
         threads = [threading.Thread(target=t) for t in (run.write, run.ship)]
         for t in threads:
             t.start()

@@ -5,6 +5,7 @@ of a writer, requests that were refused (the writer tries again), and those with
 taken back, or a task fails.
 
 Environment: BUILD; OLD: another tsm-raftd, with which all members begin: then they are upgraded first; ONLY: names of tasks.
+With TEST_FULL=1 the writers do not wait between their requests.
 """
 
 import os
@@ -16,39 +17,36 @@ import time
 
 sys.dont_write_bytecode = True
 import group  # noqa: E402
-from group import BUILD, Client, Node, Writer, check, check_files, leader, rest  # noqa: E402
-from testbed import end_all, wait_until  # noqa: E402
+from daemons import Group, healthy_leader  # noqa: E402
+from group import BUILD, Writer, check, check_files, rest  # noqa: E402
+from testbed import retry, tsm_cluster, wait_until  # noqa: E402
 
 WRITERS = 4
-PATIENCE = 120
+NEW_KEY = "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"
+INTERVAL = 0 if os.environ.get("TEST_FULL") == "1" else 0.05  # seconds between a writer's requests
 
 
-def cluster(*words, status=0):
-    """tsm-cluster, which has to succeed."""
-    done = subprocess.run([os.path.join(BUILD, "tsm-cluster"), *words], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE)
-    if done.returncode != status:
-        raise SystemExit("tsm-cluster %s: exit status %d: %s" % (" ".join(words), done.returncode, done.stdout.decode()))
-    return done.stdout.decode()
-
-
-class Member(Node):
+class Member(group.Member):
     """Knows the others by a key of its own, and by a certificate."""
 
-    def __init__(self, number, first):
-        super().__init__(number, first)
-        self.key, self.certificate = "key%d" % number, "m%d" % number
-        self.options[1] = self.key
-        self.options += ["--raft-tls-certificate", self.certificate + ".pem", "--raft-tls-key", self.certificate + ".key",
-                         "--raft-tls-ca", "ca.pem"]
+    def __init__(self, number, program, key):
+        super().__init__(number)
+        self.program, self.key, self.certificate = program, "key%d" % number, "m%d" % number
+        self.options += ("--raft-tls-certificate", self.certificate + ".pem",
+                         "--raft-tls-key", self.certificate + ".key", "--raft-tls-ca", "ca.pem")
+        self.write_key(key)
+        self.sign()
 
-    def program(self):
-        return self.runs_next
+    def next_program(self):
+        return self.program
 
-    def url(self):
-        return "http://%s:%d" % (self.host, self.port)
+    def write_key(self, text):
+        with open("key.new", "w") as f:
+            f.write(text + "\n")
+        os.replace("key.new", self.key)
 
     def sign(self):
-        openssl("req", "-newkey", "rsa:2048", "-nodes", "-keyout", "new.key", "-subj", "/CN=m", "-out", "request")
+        openssl("req", *NEW_KEY, "-keyout", "new.key", "-subj", "/CN=m", "-out", "request")
         openssl("x509", "-req", "-in", "request", "-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial", "-days", "2", "-out", "new.pem")
         os.replace("new.key", self.certificate + ".key")
         os.replace("new.pem", self.certificate + ".pem")
@@ -58,39 +56,22 @@ def openssl(*words):
     subprocess.run(["openssl", *words], check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
 
-class Group:
+class Tasks(Group):
     def __init__(self):
-        self.nodes, self.made, self.all = [], 0, []
-        self.text = "%064x" % 1
+        self.made, self.text = 3, "%064x" % 1
         self.runs = os.environ.get("OLD") or os.path.join(BUILD, "tsm-raftd")
-        openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "ca.key", "-subj", "/CN=group", "-days", "2", "-out", "ca.pem")
-        for _ in range(3):
-            self.nodes.append(self.begin())
-        self.wait()
+        openssl("req", "-x509", *NEW_KEY, "-keyout", "ca.key", "-subj", "/CN=group",
+                "-days", "2", "-out", "ca.pem")
+        super().__init__([Member(i + 1, self.runs, self.text) for i in range(self.made)])
 
     def begin(self):
         """A node with an empty directory."""
         self.made += 1
-        node = Member(self.made, self.nodes[-1] if self.nodes else None)
-        node.runs_next = self.runs
-        self.write_key(node, self.text)
-        node.sign()
-        node.start()
-        self.all.append(node)
-        return node
+        return self.enrol(Member(self.made, self.runs, self.text), self.nodes[-1]).start()
 
-    def write_key(self, node, text):
-        with open("key.new", "w") as f:
-            f.write(text + "\n")
-        os.replace("key.new", node.key)
-
-    def wait(self, members=None):
-        """Until the group says that it is healthy."""
-        def is_healthy():
-            status = self.nodes[0].status()
-            return status.get("state") == "healthy" and len(status["members"]) == (members or len(self.nodes))
-
-        wait_until(is_healthy, "a healthy group")
+    def wait(self, *new):
+        leader = healthy_leader(nodes := [*self.nodes, *new])
+        wait_until(lambda: len(leader.status().get("members", ())) == len(nodes), "no other member")
         for node in self.nodes:
             node.ready()
 
@@ -111,33 +92,27 @@ class Group:
         """one machine after the other gets another version"""
         self.runs = os.path.join(BUILD, "tsm-raftd")
         for node in self.nodes:
-            node.runs_next = self.runs
+            node.program = self.runs
             self.restart(node)
 
     def lead(self):
         """another member leads, three times"""
         for node in self.nodes:
-            cluster("-H", node.url(), "lead", node.raft)
+            node.order("lead", node.raft)
             time.sleep(0.5)
 
     def grow(self):
         """two members more"""
         new = [self.begin(), self.begin()]
-        self.wait(5)
+        self.wait(*new)
         self.nodes += new
 
     def shrink(self):
         """two members less, the leader among them"""
-        for node in [leader(self.nodes), self.nodes[-1]]:
-            if node not in self.nodes:
-                continue
+        for leads in True, False:
+            node = self.leader() if leads else self.nodes[-1]
             self.leave(node)
-            cluster("-H", self.nodes[0].url(), "remove", node.raft)
-            node.stop(signal.SIGTERM)
-        while len(self.nodes) > 3:
-            node = self.nodes[-1]
-            self.leave(node)
-            cluster("-H", self.nodes[0].url(), "remove", node.raft)
+            self.nodes[0].order("remove", node.raft)
             node.stop(signal.SIGTERM)
         self.wait()
 
@@ -147,27 +122,28 @@ class Group:
         old.stop(signal.SIGKILL)
         self.nodes.remove(old)
         new = self.begin()
-        cluster("-H", self.nodes[0].url(), "replace", old.raft, new.raft)
+        self.nodes[0].order("replace", old.raft, new.raft)
         self.nodes.append(new)
         self.wait()
 
     def backup(self):
         """two backups, the second of what is new"""
         for node in self.nodes[:2]:
-            cluster("-d", "node%d" % node.number, "backup", "backup")
+            done = retry(lambda n=node: tsm_cluster(*n.access(), "backup", "backup"), "a backup")
+            assert done.returncode == 0, done
 
     def restore(self):
         """the database comes back under another name"""
         if not os.path.exists("backup"):
             self.backup()
-        cluster("-H", self.nodes[-1].url(), "restore", "backup", "x", "x%d" % time.time())
+        self.nodes[-1].order("restore", "backup", "x", "restored")
 
     def keys(self):
         """another key, without a restart"""
         old, self.text = self.text, "%064x" % (int(self.text, 16) + 1)
         for text in (self.text + "\n" + old, self.text):
             for node in self.nodes:
-                self.write_key(node, text)
+                node.write_key(text)
                 self.noticed(node)
         self.wait()
 
@@ -185,7 +161,7 @@ class Group:
 
     def kill(self):
         """kill -9 of the leader"""
-        node = leader(self.nodes)
+        node = self.leader()
         node.stop(signal.SIGKILL)
         time.sleep(3)
         node.start()
@@ -193,7 +169,7 @@ class Group:
 
     def freeze(self):
         """the leader stops for 5 s (SIGSTOP), for clients of others"""
-        node = leader(self.nodes)
+        node = self.leader()
         self.leave(node)
         node.process.send_signal(signal.SIGSTOP)
         time.sleep(5)
@@ -203,7 +179,7 @@ class Group:
 
     def hang(self):
         """the disk of the leader hangs for 8 s"""
-        node = leader(self.nodes)
+        node = self.leader()
         node.hang(8)
         self.wait()
 
@@ -222,19 +198,18 @@ def run(g, name, writers):
     took = time.monotonic() - began
     time.sleep(0.5)
     rest(writers)
-    print("%-55s %6.1f s %6.2f s %8d %10d" % (getattr(Group, name).__doc__, took, max(w.pause for w in writers),
-                                              sum(w.refused for w in writers), sum(w.unknown for w in writers)), flush=True)
+    print("%-55s %6.1f s %6.2f s %8d %10d" % (
+        getattr(g, name).__doc__, took, max(w.pause for w in writers),
+        sum(w.refused for w in writers), sum(w.unknown for w in writers)), flush=True)
     return check(g.nodes, writers)
 
 
 def main():
     group.NETWORK = False
-    g = Group()
-    try:
-        answer = Client(g.nodes[0]).request("/query?q=CREATE+DATABASE+x")
-        if not answer or answer[0] != 200:
-            raise SystemExit("no database: %s" % (answer,))
-        writers = [Writer(i, g.nodes) for i in range(WRITERS)]
+    with Tasks() as g:
+        g.wait()
+        g.nodes[0].execute("CREATE DATABASE x")
+        writers = [Writer(i, g.nodes, INTERVAL) for i in range(WRITERS)]
         for w in writers:
             w.start()
         only = os.environ.get("ONLY", "").split()
@@ -249,8 +224,6 @@ def main():
         print(wrong or "%d rows acknowledged; nothing is lost, doubled or taken back; all members have the same files" %
               sum(w.rows for w in writers))
         return 1 if wrong else 0
-    finally:
-        end_all()
 
 
 if __name__ == "__main__":
