@@ -198,7 +198,7 @@ durable() {
         while [ $((n % 2)) -eq 0 ] && jobs -rp | grep -qx "$pid" && { cksum cp 2>/dev/null || true; } | cmp -s - was; do
             sleep 0.01
         done
-        sleep "0.0$((RANDOM % 8))"
+        sleep "0.0$(((n >> 1) * 3 % 8))"
         kill -9 "$pid" 2>/dev/null || true
         status=0
         wait "$pid" || status=$?

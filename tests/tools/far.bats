@@ -23,7 +23,7 @@ start_counting() {
 
 # evict SHARDS HOSTS ROWS: so many rows of each host in each shard, in `here` and evicted in `far`.
 evict() {
-    awk -v shards="$1" -v hosts="$2" -v rows="$3" 'BEGIN {
+    awk -v shards="$1" -v hosts="$2" -v rows="$3" 'BEGIN {srand(1)
         for (i = 0; i < shards * rows; i++) for (h = 0; h < hosts; h++)
             printf "m,host=h%d,rack=r%d x=%.9f,y=%.9f %d000000000\n",
                 h, h % 3, rand(), rand(), 1609718400 + i * 604800 / rows}' |

@@ -105,7 +105,8 @@ END
 }
 
 @test "dense and evicted files are read, and damage in the pool shows" {
-    awk 'BEGIN { for (t = 1; t <= 5000; t++) print "m v=" int(rand() * 1e5) / 100, t }' >lines
+    awk 'BEGIN { srand(1)
+        for (t = 1; t <= 5000; t++) print "m v=" int(rand() * 1e5) / 100, t }' >lines
     tsm-ingest -q -d d -b db lines
     tsm-compact -q -d d --cold 0 --dense all
     tsm-inspect verify d 2>&1 | grep '1 dense'

@@ -11,6 +11,7 @@ setup_file() {
     export LARGE=$BATS_FILE_TMPDIR/large.lp
     python3 - >"$LARGE" <<'END'
 import random
+random.seed(1)
 for i in range(40000):
     print(f'm,k={i % 5} v={i}i,s="{random.randbytes(500).hex()}" {i % 39000 * 60 * 10**9}')
 END

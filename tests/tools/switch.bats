@@ -157,7 +157,7 @@ refused() {
 }
 
 @test "off refuses dense and evicted files, until its advice is followed" {
-    awk 'BEGIN {for (i = 0; i < 5000; i++) print "bulk v=" rand(), i}' |
+    awk 'BEGIN {srand(1); for (i = 0; i < 5000; i++) print "bulk v=" rand(), i}' |
         tsm-ingest -q -d "$dir" -b db
     tsm-switch on
     tsm-compact -q -d "$dir" --dense all --cold 0

@@ -13,7 +13,7 @@ setup() {
 
 # points FROM VALUE: 2000 points from second FROM on. The noise makes them worth an eviction.
 points() {
-    awk -v from="$1" -v v="$2" 'BEGIN {for (i = from; i < from + 2000; i++)
+    awk -v from="$1" -v v="$2" 'BEGIN {srand(1); for (i = from; i < from + 2000; i++)
         printf "m v=%d,noise=%.16f %d\n", v, rand(), i}'
 }
 

@@ -6,7 +6,7 @@ setup() {
     prepare
     unset SSL_CERT_FILE AWS_CA_BUNDLE AWS_SHARED_CREDENTIALS_FILE {http,https,all,no}_proxy NO_PROXY
     export AWS_ENDPOINT_URL=http://127.0.0.1:$relay
-    seq 30000 | awk '{printf "pump v=%d,noise=%.16f %d\n", $1, rand(), $1}' |
+    seq 30000 | awk 'BEGIN {srand(1)} {printf "pump v=%d,noise=%.16f %d\n", $1, rand(), $1}' |
         tsm-ingest -q -d data -b x
 }
 
