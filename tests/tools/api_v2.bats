@@ -55,13 +55,13 @@ all_routes_work() {
 }
 
 @test "a daemon" {
-    node 0
+    start_node 0
     all_routes_work 0
 }
 
 @test "a proxy of one group" {
-    node 0
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    start_node 0
+    start_proxy 2
     all_routes_work 2
 }
 
@@ -71,16 +71,16 @@ all_routes_work() {
 }
 
 @test "a proxy of two servers" {
-    node 0
-    node 1
-    serve 2 tsm-proxy --backend "$(at 0),$(at 1)"
+    start_node 0
+    start_node 1
+    launch 2 tsm-proxy -d node2 --backend "$(url 0),$(url 1)"
     all_routes_work 2
     holds 0 m,n '1 4'
     holds 1 m,n '1 4'
 }
 
 @test "a request that is not understood changes nothing" {
-    node 0
+    start_node 0
     must 0 'CREATE DATABASE x'
     put 204 0 '' 'm,t=a v=1 2'
     for predicate in 't="a" OR t="b"' 't!="b"' 't=~/a/' '_field="v"' 't="a" t="b"' true 'v="1"' \
@@ -100,11 +100,11 @@ all_routes_work() {
 }
 
 @test "rights are those of the statements, also at a proxy" {
-    tsm-query -d dir0 "CREATE DATABASE x; CREATE DATABASE y; CREATE USER r WITH PASSWORD 'r';
+    tsm-query -d node0 "CREATE DATABASE x; CREATE DATABASE y; CREATE USER r WITH PASSWORD 'r';
         CREATE USER w WITH PASSWORD 'w'; GRANT READ ON x TO r; GRANT WRITE ON x TO w;
         CREATE USER a WITH PASSWORD 'a' WITH ALL PRIVILEGES"
-    node 0 --auth
-    TSM_PASSWORD=a serve 2 tsm-proxy --cluster "$(at 0)" -u a --auth
+    start_node 0 --auth
+    TSM_PASSWORD=a start_proxy 2 -u a --auth
     for n in 0 2; do
         login=
         gives 401 $n $BUCKETS

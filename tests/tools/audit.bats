@@ -29,8 +29,8 @@ foresees() {
 }
 
 @test "each route that deletes logs who did it, and a replay logs nothing" {
-    node 0 --auth
-    tsm-query -d dir0 "CREATE USER ann WITH PASSWORD 'secret' WITH ALL PRIVILEGES;
+    start_node 0 --auth
+    tsm-query -d node0 "CREATE USER ann WITH PASSWORD 'secret' WITH ALL PRIVILEGES;
         CREATE USER bob WITH PASSWORD 'secret'; CREATE DATABASE x; DROP SHARD 99"
     logged 0 1 'user="" client="socket".*DROP SHARD 99'
     login=bob:secret gives 403 0 query -d 'q=DROP DATABASE x'
@@ -51,26 +51,26 @@ foresees() {
     run ! grep secret log0
     crash 0
     rm log0
-    node 0 --auth
+    start_node 0 --auth
     must 0 'SHOW DATABASES'
     run ! grep audit: log0
 }
 
 @test "an edit of many shards logs few lines" {
-    node 0
-    seq -f 'm v=1 %.0f000000000000000' 20 | tsm-ingest -q -d dir0 -b x
-    tsm-edit -d dir0 -b x rename-measurement m n
+    start_node 0
+    seq -f 'm v=1 %.0f000000000000000' 20 | tsm-ingest -q -d node0 -b x
+    tsm-edit -d node0 -b x rename-measurement m n
     stop 0
     grep 'database="x" outcome="ok" statement="edit: remove values"' log0
     [ "$(grep -c audit: log0)" -lt 20 ]
 }
 
 @test "a shorter retention warns of the shards that the dry run lists, and their expiry is logged" {
-    printf '%s\n' "${POINTS[@]}" | tsm-ingest -q -d dir0 -b x --precision s
-    foresees -d dir0
-    node 0 --retention-interval 100ms
-    serve 1 tsm-proxy --cluster "$(at 0)"
-    foresees -H "$(at 1)"
+    printf '%s\n' "${POINTS[@]}" | tsm-ingest -q -d node0 -b x --precision s
+    foresees -d node0
+    start_node 0 --retention-interval 100ms
+    start_proxy 1
+    foresees -H "$(url 1)"
     must 1 "$SHORTEN"
     grep "\"level\":\"warning\".*$WARNING" body
     logged 1 1 'outcome="ok" statement="ALTER'
@@ -85,19 +85,19 @@ foresees() {
 @test "a cluster warns of the shards of its groups, and logs forwarded statements" {
     two_groups
     put 204 2 '' "${POINTS[@]}"
-    foresees -H "$(at 2)"
+    foresees -H "$(url 2)"
     must 2 "$SHORTEN"
     grep "$WARNING" body
     logged 2 1 'route="/query".*outcome="ok" statement="ALTER'
     grep 'route="/cluster/change".*statement="ALTER' log0
 }
 
-@test "the dry run changes nothing on the last release" {
-    need_release last
-    serve 0 "$old/tsm-raftd" --backup-bind none
+@test "the dry run changes nothing on release 0.5.0" {
+    need_release 0.5.0
+    PATH=$old:$PATH start_node 0
     must 0 'CREATE DATABASE x'
     put 204 0 '' "${POINTS[@]}"
-    foresees -H "$(at 0)"
+    foresees -H "$(url 0)"
 }
 
 @test "the dry run changes nothing on influxd" {
@@ -106,5 +106,5 @@ foresees() {
     start_influxd
     must 0 'CREATE DATABASE x'
     put 204 0 '' "${POINTS[@]}"
-    foresees -H "$(at 0)"
+    foresees -H "$(url 0)"
 }

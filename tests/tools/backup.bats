@@ -3,6 +3,7 @@
 # shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; pool.bash sets names
 bats_require_minimum_version 1.5.0
 load pool
+load ../lib/servers
 
 second() {
     mkdir -p second
@@ -167,21 +168,16 @@ all_kinds() {
 
 @test "a member that is stopped, or has lost its group, gives no backup" {
     weeks 0 1
-    local raft
-    read -ra raft < <(free_ports 3)
-    head -c 32 /dev/urandom | base64 >key
-    serve --cluster-key key --raft-address "127.0.0.1:${raft[0]}"
-    for n in 1 2; do
-        tsm-raftd -d "n$n" --bind 127.0.0.1:0 --backup-bind none --cluster-key key \
-            --raft-address "127.0.0.1:${raft[n]}" --join "127.0.0.1:${raft[0]}" 2>/dev/null 3>&- &
-        pids+=($!)
-    done
-    for n in 1 2; do ready -d n$n --voters 3; done
-    for member in data n1 n2; do tsm-cluster -d $member backup saved; done
-    kill "${pids[@]: -2}"
-    wait "${pids[@]: -2}"
-    run -75 tsm-cluster -d n1 backup saved
-    run -75 folder -d n1 --backup a
+    mv data node0
+    take_ports 3
+    spawn_member 0 --backup-bind "127.0.0.1:$relay"
+    for n in 1 2; do spawn_member $n --join "$(raft 0)"; done
+    formed
+    for n in 0 1 2; do retry tsm-cluster -d node$n backup saved; done
+    stop 1
+    stop 2
+    run -75 tsm-cluster -d node1 backup saved
+    run -75 folder -d node1 --backup a
     influxd backup -portable -host "127.0.0.1:$relay" portable >said 2>&1 3>&- &
     pids+=($!)
     wait_until grep -q 'shard 0 failed' said

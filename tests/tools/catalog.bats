@@ -29,9 +29,9 @@ is_not_free() {
 
 @test "a new default policy holds at once, also at the proxy of a single node" {
     two_groups
-    node 3
+    start_node 3
     must 3 'CREATE DATABASE x'
-    serve 4 tsm-proxy --cluster "$(at 3)"
+    launch 4 tsm-proxy -d node4 --cluster "$(url 3)"
     for way in '0 1 a' '0 2 b' '1 2 c' '2 1 d' '3 4 e' '3 4 f'; do
         read -r changer n rp <<<"$way"
         shows "$n" 'SHOW RETENTION POLICIES' autogen
@@ -44,14 +44,14 @@ is_not_free() {
 
 @test "a changed password and a revoked right hold at once" {
     export TSM_PASSWORD=secret TSM_USER=root
-    echo 'm v=1 1' | tsm-ingest -q -d dir0 -b x
-    tsm-query -d dir0 "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES;
+    echo 'm v=1 1' | tsm-ingest -q -d node0 -b x
+    tsm-query -d node0 "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES;
         CREATE USER u WITH PASSWORD 'p1'"
-    node 0 --auth --map "$(at 0)" -u root
-    node 1 --auth --map "$(at 0)" -u root
-    serve 2 tsm-proxy --auth --cluster "$(at 0)" -u root
+    start_node 0 --auth --map "$(url 0)" -u root
+    start_node 1 --auth --map "$(url 0)" -u root
+    start_proxy 2 --auth -u root
     ready 0 1 2 --groups 2
-    tsm-cluster -H "$(at 0)" place x.n 2
+    cluster place x.n 2
     for n in 1 2; do
         login=root:secret must 0 'GRANT ALL ON x TO u'
         login=u:p$n put 204 $n '' 'n v=1 1'
@@ -69,7 +69,7 @@ is_not_free() {
     stop 1
     must 0 'DROP DATABASE y; CREATE DATABASE y; DROP RETENTION POLICY r ON x'
     is_not_free 0 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1'
-    node 3 --map "$(at 0)"
+    start_node 3 --map "$(url 0)"
     ready 3
     must 3 'SHOW RETENTION POLICIES'
     is_not_free 3 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1'
@@ -77,18 +77,18 @@ is_not_free() {
     must 2 'CREATE DATABASE x; DROP DATABASE x'
     is_not_free 2 'CREATE DATABASE x'
     stop 0 KILL
-    node 0 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
     is_not_free 0 'CREATE DATABASE x'
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     retry must 2 'CREATE DATABASE x' # 503 until the group has confirmed the drop
-    tsm-cluster -H "$(at 0)" place x.m 2
+    cluster place x.m 2
     put 204 1 '' 'm v=2 2'
     holds 0 m 2
 
     stop 1
     must 0 'DROP DATABASE x'
     is_not_free 0 'CREATE DATABASE x'
-    tsm-cluster -H "$(at 0)" forget 2
+    cluster forget 2
     must 0 'CREATE DATABASE x'
 }
 
@@ -112,8 +112,7 @@ cut_off_proxy() {
     stop 2
     echo "$1" >offset
     [ -n "${SANITIZER-}" ] || cc -shared -fPIC -o clock.so "$root/tests/tools/clock.c"
-    LD_PRELOAD=$(find "$PWD" -name clock.so) CLOCK_OFFSET=$PWD/offset \
-        serve 2 tsm-proxy --cluster "$(at 0)"
+    LD_PRELOAD=$(find "$PWD" -name clock.so) CLOCK_OFFSET=$PWD/offset start_proxy 2
     ready 2
     put 204 2 '' 'm v=0 0' 'n v=0 0'
     swap_ports
@@ -124,19 +123,19 @@ swap_ports() {
     stop 1
     stop 0
     ports=("${ports[@]:3:2}" "${ports[2]}" "${ports[@]:0:2}")
-    node 0 --map "$(at 0)"
-    node 1 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
+    start_node 1 --map "$(url 0)"
     ready 0 1 --groups 2
 }
 
 rejects_are_the_first_write() {
-    [ "$(grep -hv '^#' dir2/*/rejects.lp | sort)" = $'m v=1 1000000000\nn v=1 1000000000' ]
+    [ "$(grep -hv '^#' node2/*/rejects.lp | sort)" = $'m v=1 1000000000\nn v=1 1000000000' ]
 }
 
 @test "a proxy that has missed DROP and CREATE gives the new database only later writes, in order" {
     cut_off_proxy 3600
     must 0 'DROP DATABASE x; CREATE DATABASE x WITH NAME other'
-    tsm-cluster -H "$(at 0)" place x.m 1
+    cluster place x.m 1
     put 204 2 consistency=any 'm v=2 2' 'm v=0 3' 'n v=2 2'
     swap_ports
     ready 2
@@ -154,7 +153,7 @@ rejects_are_the_first_write() {
     put 204 2 consistency=any 'm v=2 2'
     crash 2
     swap_ports
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    start_proxy 2
     wait_until holds 0 m 2
     wait_until holds 0 n 2
     wait_until rejects_are_the_first_write
@@ -163,17 +162,17 @@ rejects_are_the_first_write() {
 @test "no shard expires by a policy that has become longer" {
     two_groups
     stop 1
-    node 1 --map "$(at 0)" --retention-interval 0
+    start_node 1 --map "$(url 0)" --retention-interval 0
     ready 1
     put 204 1 '' 'm v=1 1' "m v=2 $((now - 30 * 86400))"
     must 1 'ALTER RETENTION POLICY autogen ON x DURATION 7d'
     stop 1
     must 0 'ALTER RETENTION POLICY autogen ON x DURATION 100d'
     stop 0
-    tsm-compact -d dir1
-    node 1 --map "$(at 0)" --retention-interval 100ms
+    tsm-compact -d node1
+    start_node 1 --map "$(url 0)" --retention-interval 100ms
     wait_until grep -q 'has expired' log1
-    node 0 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
     ready 0 1 --groups 2
     wait_until holds 0 m 2
 }

@@ -1,76 +1,61 @@
 #!/usr/bin/env bats
 # tests/tools/cluster.bats: two groups and a proxy: the map, databases, and what happens when a group is away.
-# shellcheck disable=SC2016,SC2030,SC2031 # eval expands; each test has its own pids
+# shellcheck disable=SC2016,SC2030,SC2031,SC2034,SC2154 # eval expands; tests/lib has the variables
 bats_require_minimum_version 1.5.0
-load ../lib/testbed
+load ../lib/cluster
 
 setup() {
-    enter_test 3
-    start 0
-    start 1
-    tsm-proxy -d spool --bind "127.0.0.1:${ports[2]}" --cluster "127.0.0.1:${ports[0]}" 2>proxy.log 3>&- &
-    pids[2]=$!
-    ready 0 1 2 --groups 2
-    ask 2 "CREATE DATABASE x"
-}
-
-# start N: a group of one; number 0 is the first group.
-start() {
-    spawn "$1" tsm-raftd -d "node$1" --backup-bind none --memory 64M --map "127.0.0.1:${ports[0]}"
+    enter_test 6
+    node_options=(--memory 64M)
+    start_cluster
+    must 2 "CREATE DATABASE x"
 }
 
 has_groups() {
-    [ "$(tsm-cluster -H "http://127.0.0.1:${ports[0]}" groups 2>/dev/null | tail -n +2 | wc -l)" -eq "$1" ]
+    [ "$(cluster groups 2>/dev/null | tail -n +2 | wc -l)" -eq "$1" ]
 }
 
-# ask N QUERY: of the own group of node N, or of the proxy (2).
-ask() {
+# reply N QUERY: of the own group of node N, or of the proxy (2).
+reply() {
     local own=true
     [ "$1" != 2 ] || own=false
-    curl -sS "127.0.0.1:${ports[$1]}/query?db=x&local=$own" --data-urlencode "q=$2"
+    curl -sS "$(url "$1")/query?db=x&local=$own" --data-urlencode "q=$2"
 }
 
 # write LINES [PARAMETERS]: by the proxy; prints the status.
 write() {
-    curl -sS -o answer -w '%{http_code}' "127.0.0.1:${ports[2]}/write?db=x&${2-}" --data-binary "$1"
+    request 2 "write?db=x&${2-}" --data-binary "$1"
 }
 
 # The number of the group that is node N.
 group_of() {
-    tsm-cluster -H "http://127.0.0.1:${ports[0]}" groups | awk -v p=":${ports[$1]}(,|\$)" '$0 ~ p {print $1}'
-}
-
-place() {
-    tsm-cluster -H "http://127.0.0.1:${ports[0]}" place "$@"
+    cluster groups | awk -v p=":${ports[$1]}(,|\$)" '$0 ~ p {print $1}'
 }
 
 # bats test_tags=quick
 @test "measurements go to their groups, and a query reads them all" {
-    place x.a "$(group_of 0)"
-    place x.b "$(group_of 1)"
-    place x.big --by host
+    cluster place x.a 1
+    cluster place x.b 2
+    cluster place x.big --by host
     local text
     text=$(for i in {1..50}; do echo "big,host=h$i v=$i $i"; done)
     [ "$(write $'a v=1 1\nb v=2 1\n'"$text")" = 204 ]
-    [[ $(ask 0 "SELECT v FROM a, b") == *'"a"'* && $(ask 0 "SELECT v FROM a, b") != *'"b"'* ]]
-    [[ $(ask 1 "SELECT v FROM a, b") == *'"b"'* && $(ask 1 "SELECT v FROM a, b") != *'"a"'* ]]
-    [[ $(ask 0 "SELECT count(v) FROM big") != *'50]'* ]]
-    [[ $(ask 2 "SELECT count(v), sum(v) FROM big") == *'50,1275]'* ]]
-    [[ $(ask 2 "SHOW MEASUREMENTS") == *'["a"],["b"],["big"]]'* ]]
-    [[ $(ask 2 "SELECT sum(v) INTO c FROM /^[ab]$/; SELECT count(sum) FROM c") == *'2]'*'1]'* ]]
-    [[ $(ask 2 "EXPLAIN SELECT v FROM a, b") == *'SERIES: 1"]'*'SERIES: 1"]'* ]]
-    [[ $(ask 2 "EXPLAIN SELECT v FROM (SELECT v FROM a)") == *'SERIES: 1"]'* ]]
-    run -2 place x.a "$(group_of 1)"
+    [[ $(reply 0 "SELECT v FROM a, b") == *'"a"'* && $(reply 0 "SELECT v FROM a, b") != *'"b"'* ]]
+    [[ $(reply 1 "SELECT v FROM a, b") == *'"b"'* && $(reply 1 "SELECT v FROM a, b") != *'"a"'* ]]
+    [[ $(reply 0 "SELECT count(v) FROM big") != *'50]'* ]]
+    [[ $(reply 2 "SELECT count(v), sum(v) FROM big") == *'50,1275]'* ]]
+    [[ $(reply 2 "SHOW MEASUREMENTS") == *'["a"],["b"],["big"]]'* ]]
+    [[ $(reply 2 "SELECT sum(v) INTO c FROM /^[ab]$/; SELECT count(sum) FROM c") == *'2]'*'1]'* ]]
+    [[ $(reply 2 "EXPLAIN SELECT v FROM a, b") == *'SERIES: 1"]'*'SERIES: 1"]'* ]]
+    [[ $(reply 2 "EXPLAIN SELECT v FROM (SELECT v FROM a)") == *'SERIES: 1"]'* ]]
+    run -2 cluster place x.a 2
     [[ $output == *"has points in group"* ]]
 }
 
 @test "daily values of a long range need little memory in the proxy, also if they are split" {
-    kill "${pids[2]}"
-    wait "${pids[2]}"
-    tsm-proxy -d spool --bind "127.0.0.1:${ports[2]}" --cluster "127.0.0.1:${ports[0]}" \
-        --query-memory 4M 2>proxy.log 3>&- &
-    pids[2]=$!
-    place x.split --by host
+    stop 2
+    start_proxy 2 --query-memory 4M
+    cluster place x.split --by host
     ready 2
     [ "$(write "a v=1 1")" = 204 ]
     local range="WHERE time < 100d GROUP BY time(1d)"
@@ -78,7 +63,7 @@ place() {
         awk -v m=$m 'BEGIN {for (i = 0; i < 288000; i++)
             printf "%s,host=h%d v=%d %d\n", m, i % 8, i / 2880, i * 30}' >points
         [ "$(write @points precision=s)" = 204 ]
-        run ask 2 "SELECT median(v), stddev(v) INTO daily_$m FROM $m $range;
+        run reply 2 "SELECT median(v), stddev(v) INTO daily_$m FROM $m $range;
             SELECT sum(median), max(stddev) FROM daily_$m;
             SELECT sum(mode) FROM (SELECT mode(v) FROM (SELECT v FROM $m) $range, host)"
         [[ $output == *',100]'*',4950,0]'*',39600]'* ]]
@@ -86,115 +71,105 @@ place() {
 }
 
 @test "a group is away: the others answer, and it gets what it missed" {
-    place x.a "$(group_of 0)"
-    place x.b "$(group_of 1)"
+    cluster place x.a 1
+    cluster place x.b 2
     [ "$(write $'a v=1 1\nb v=1 1')" = 204 ]
-    kill -9 "${pids[1]}"
-    wait "${pids[1]}" || true
-    [[ $(ask 2 "SELECT v FROM a") == *'1]'* ]]
-    [[ $(ask 2 "SELECT v FROM b") == *"group $(group_of 1) does not answer"* ]]
+    crash 1
+    [[ $(reply 2 "SELECT v FROM a") == *'1]'* ]]
+    [[ $(reply 2 "SELECT v FROM b") == *"group 2 does not answer"* ]]
     run -75 tsm-edit -H "$(url 2)" -b x -n rename-field b v w
-    [[ $output == *"group $(group_of 1) does not answer"* ]]
+    [[ $output == *"group 2 does not answer"* ]]
     [ "$(write $'a v=4 4\nb,t=x v=4 4')" = 504 ] # a part of it is stored
-    grep -E 'send it again: (no points were stored|points may be missing) of b: ' answer
+    grep -E 'send it again: (no points were stored|points may be missing) of b: ' body
     [ "$(write 'a v=2 2')" = 204 ]
     [ "$(write 'b v=2 2')" = 503 ]
     [ "$(write 'b v=3 3' consistency=any)" = 204 ]
-    ask 2 "CREATE DATABASE y; CREATE USER u WITH PASSWORD 'p'"
-    start 1
-    wait_until eval '[[ $(ask 2 "SELECT v FROM b WHERE time = 3") == *"3]"* ]]'
-    wait_until eval '[[ $(ask 1 "SHOW DATABASES; SHOW USERS") == *"y"*"\"u\""* ]]'
+    must 2 "CREATE DATABASE y; CREATE USER u WITH PASSWORD 'p'"
+    start_node 1 --map "$(url 0)"
+    wait_until eval '[[ $(reply 2 "SELECT v FROM b WHERE time = 3") == *"3]"* ]]'
+    wait_until eval '[[ $(reply 1 "SHOW DATABASES; SHOW USERS") == *"y"*"\"u\""* ]]'
 }
 
 @test "a database is dropped while a group is away, and made again: no old point comes back" {
-    place x.b "$(group_of 1)"
+    cluster place x.b 2
     [ "$(write 'b v=1 1')" = 204 ]
-    kill -9 "${pids[1]}"
-    wait "${pids[1]}" || true
+    crash 1
     [ "$(write 'b v=2 2' consistency=any)" = 204 ]
-    [[ $(ask 2 "DROP DATABASE x; CREATE DATABASE x") == *'not confirmed the drop'* ]]
-    start 1
+    [[ $(reply 2 "DROP DATABASE x; CREATE DATABASE x") == *'not confirmed the drop'* ]]
+    start_node 1 --map "$(url 0)"
     ready 1
-    ask 2 "CREATE DATABASE x"
-    place x.b "$(group_of 1)"
+    must 2 "CREATE DATABASE x"
+    cluster place x.b 2
     [ "$(write 'b v=3 3' consistency=any)" = 204 ]
-    wait_until eval '[[ $(ask 2 "SELECT v FROM b") == *"3]"* ]]'
-    [[ $(ask 2 "SELECT count(v) FROM b") == *',1]'* ]]
+    wait_until eval '[[ $(reply 2 "SELECT v FROM b") == *"3]"* ]]'
+    [[ $(reply 2 "SELECT count(v) FROM b") == *',1]'* ]]
 }
 
 # bats test_tags=quick
 @test "what a node of another group is told to change, the first group changes" {
-    [[ $(ask 1 "CREATE DATABASE z; CREATE RETENTION POLICY week ON z DURATION 7d REPLICATION 1") != *error* ]]
-    [[ $(ask 0 "SHOW RETENTION POLICIES ON z") == *'"week","168h0m0s"'* ]]
-    [[ $(ask 1 "CREATE RETENTION POLICY week ON nosuch DURATION 7d REPLICATION 1") == *"database not found: nosuch"* ]]
-    ask 0 "DROP DATABASE z"
-    wait_until eval '[[ $(ask 1 "SHOW DATABASES") != *\"z\"* ]]'
+    must 1 "CREATE DATABASE z; CREATE RETENTION POLICY week ON z DURATION 7d REPLICATION 1"
+    [[ $(reply 0 "SHOW RETENTION POLICIES ON z") == *'"week","168h0m0s"'* ]]
+    fails 1 "CREATE RETENTION POLICY week ON nosuch DURATION 7d REPLICATION 1" \
+        "database not found: nosuch"
+    must 0 "DROP DATABASE z"
+    wait_until eval '[[ $(reply 1 "SHOW DATABASES") != *\"z\"* ]]'
 }
 
 @test "what a group had before there was a map is found" {
-    kill -9 "${pids[@]}"
-    wait 2>/dev/null || true
-    rm -r node0 node1 spool
+    crash 0 1 2
+    rm -r node?
     echo 'old v=5 1' | tsm-ingest -q -d node0 -b x
-    start 0
-    start 1
-    tsm-proxy -d spool --bind "127.0.0.1:${ports[2]}" --cluster "127.0.0.1:${ports[0]}" 2>proxy.log 3>&- &
-    pids[2]=$!
-    wait_until eval '[[ $(ask 2 "SELECT v FROM old") == *"5]"* ]]'
+    start_cluster
+    wait_until eval '[[ $(reply 2 "SELECT v FROM old") == *"5]"* ]]'
     [ "$(write 'old v=6 2')" = 204 ]
-    [[ $(ask 0 "SELECT v FROM old") == *'6]'* ]]
+    [[ $(reply 0 "SELECT v FROM old") == *'6]'* ]]
 }
 
 @test "a running proxy finds nodes that are new, or have a new address" {
-    place x.b "$(group_of 1)"
+    cluster place x.b 2
     [ "$(write 'b v=1 1')" = 204 ]
-    read -ra more < <(free_ports 2)
-    ports+=("${more[@]}")
-    start 3
+    start_node 3 --map "$(url 0)"
     wait_until has_groups 3
-    [[ $(ask 2 "SELECT v FROM nosuch") != *error* ]]
-    kill -9 "${pids[1]}"
-    wait "${pids[1]}" || true
+    [[ $(reply 2 "SELECT v FROM nosuch") != *error* ]]
+    crash 1
     ports[1]=${ports[4]}
-    start 1
+    start_node 1 --map "$(url 0)"
     wait_until written 'b v=2 2'
-    [[ $(ask 2 "SELECT count(v) FROM b") == *',2]'* ]]
+    [[ $(reply 2 "SELECT count(v) FROM b") == *',2]'* ]]
 }
 
 @test "a database that another proxy has just made is found" {
-    read -ra more < <(free_ports 1)
-    ports+=("${more[@]}")
-    tsm-proxy -d spool2 --bind "127.0.0.1:${ports[3]}" --cluster "127.0.0.1:${ports[0]}" 2>>proxy.log 3>&- &
-    pids[3]=$!
+    start_proxy 3
     wait_until knows 3 x
     for i in {1..5}; do
-        ask 2 "CREATE DATABASE y$i"
-        [[ $(curl -sS "127.0.0.1:${ports[3]}/query?db=y$i" --data-urlencode 'q=SELECT v FROM m') != *error* ]]
+        must 2 "CREATE DATABASE y$i"
+        [[ $(curl -sS "$(url 3)/query?db=y$i" --data-urlencode 'q=SELECT v FROM m') != *error* ]]
     done
 }
 
 # bats test_tags=quick
 @test "a continuous query reads and writes in all groups" {
-    place x.a "$(group_of 1)"
-    place x.b "$(group_of 0)"
-    ask 2 "CREATE CONTINUOUS QUERY q ON x BEGIN SELECT count(v) INTO b FROM a GROUP BY time(1s) END"
-    is_computed() { written 'a v=1' && [[ $(ask 2 "SELECT count FROM b") == *values* ]]; }
+    cluster place x.a 2
+    cluster place x.b 1
+    must 2 "CREATE CONTINUOUS QUERY q ON x BEGIN
+        SELECT count(v) INTO b FROM a GROUP BY time(1s) END"
+    is_computed() { written 'a v=1' && [[ $(reply 2 "SELECT count FROM b") == *values* ]]; }
     wait_until is_computed
-    [[ $(ask 0 "SELECT count FROM b") == *values* ]]
+    [[ $(reply 0 "SELECT count FROM b") == *values* ]]
 }
 
 @test "a delete in a database that was just made reaches all groups" {
     for _ in {1..5}; do
-        ask 2 "DROP DATABASE x; CREATE DATABASE x"
-        place x.m --by t
+        must 2 "DROP DATABASE x; CREATE DATABASE x"
+        cluster place x.m --by t
         [ "$(write 'm,t=a v=1 1')" = 204 ] # one of the groups has nothing yet
-        [[ $(ask 2 "DELETE FROM m") != *error* ]]
-        [[ $(ask 2 "SELECT v FROM m") != *series* ]]
+        [[ $(reply 2 "DELETE FROM m") != *error* ]]
+        [[ $(reply 2 "SELECT v FROM m") != *series* ]]
     done
 }
 
 @test "a measurement moves to another group while it is written" {
-    place x.a "$(group_of 0)"
+    cluster place x.a 1
     keep_writing() {
         for ((i = 1; i <= 400; i++)); do
             [ "$(write "a,n=$((i % 7)) v=$i $i")" = 204 ] || echo "write $i failed" >>failures
@@ -202,34 +177,32 @@ place() {
     }
     keep_writing &
     writer=$!
-    run tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a "$(group_of 1)"
-    echo "$output"
-    [ "$status" -eq 0 ]
+    cluster move x.a 2
     wait "$writer"
     [ ! -e failures ]
-    [[ $(ask 2 "SELECT count(v), sum(v) FROM a") == *',400,80200]'* ]]
-    [[ $(ask 0 "SELECT count(v) FROM a") != *values* ]]
+    [[ $(reply 2 "SELECT count(v), sum(v) FROM a") == *',400,80200]'* ]]
+    [[ $(reply 0 "SELECT count(v) FROM a") != *values* ]]
 }
 
 @test "a query that has begun to answer outlasts the move of another measurement" {
-    place x.a "$(group_of 0)"
-    place x.b "$(group_of 1)"
-    place x.c "$(group_of 1)"
+    cluster place x.a 1
+    cluster place x.b 2
+    cluster place x.c 2
     for k in {1..30}; do # more than the sockets hold
         seq -f "a s=\"$(printf %020000d 0)\" %.0f" "${k}00" "${k}49" >points
         [ "$(write @points)" = 204 ]
     done
     [ "$(write $'b s="the end" 1\nc v=1 1')" = 204 ]
-    exec 5< <(curl -sS "127.0.0.1:${ports[2]}/query?db=x&chunked=true&chunk_size=10" \
+    exec 5< <(curl -sS "$(url 2)/query?db=x&chunked=true&chunk_size=10" \
         -d "q=SELECT s FROM a, b")
     read -r _ <&5
-    tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.c "$(group_of 0)"
-    [[ $(ask 2 "SHOW QUERIES") == *"SELECT s FROM a, b"* ]]
+    cluster move x.c 1
+    [[ $(reply 2 "SHOW QUERIES") == *"SELECT s FROM a, b"* ]]
     [[ $(tail -n 1 <&5) == *'"the end"'* ]]
 }
 
 @test "parts of a measurement that is split move while it is written and read" {
-    place x.a --by n
+    cluster place x.a --by n
     keep_writing() {
         for ((i = 1; i <= 300; i++)); do
             [ "$(write "a,n=$((i % 70)) v=$i $i")" = 204 ] || echo "write $i failed" >>failures
@@ -241,7 +214,7 @@ place() {
         local least n most
         while kill -0 "$writer" 2>/dev/null; do
             least=$(cat written)
-            n=$(ask 2 "SELECT $1 FROM $2" | grep -o ',[0-9]*\]' | tail -n 1 | tr -d ',]')
+            n=$(reply 2 "SELECT $1 FROM $2" | grep -o ',[0-9]*\]' | tail -n 1 | tr -d ',]')
             most=$(($(cat written) + 1))
             if ! ((least <= n && n <= most)); then
                 echo "$1: $n points, not $least to $most" >>failures
@@ -259,79 +232,66 @@ place() {
     readers+=($!)
     local parts=(20 40 10 64 30) i
     for ((i = 0; i < 5; i++)); do
-        run tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a "$(group_of $((i % 2)))" --parts "${parts[i % 5]}"
-        echo "$output"
-        [ "$status" -eq 0 ]
-        [[ $(ask 2 "SHOW SERIES EXACT CARDINALITY FROM a") =~ \[7[01]\] ]]
+        cluster move x.a $((i % 2 + 1)) --parts "${parts[i % 5]}"
+        [[ $(reply 2 "SHOW SERIES EXACT CARDINALITY FROM a") =~ \[7[01]\] ]]
     done
-    run -2 place x.a "$(group_of 1)"
-    run tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a "$(group_of 1)"
-    echo "$output"
-    [ "$status" -eq 0 ]
+    run -2 cluster place x.a 2
+    cluster move x.a 2
     wait "$writer"
     wait "${readers[@]}"
     cat failures || true
     [ ! -e failures ]
-    [[ $(ask 2 "SELECT count(v), sum(v) FROM a") == *',370,45150]'* ]]
-    [[ $(ask 0 "SELECT count(v) FROM a") != *values* ]]
-    run -2 tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a "$(group_of 1)" --parts 65
+    [[ $(reply 2 "SELECT count(v), sum(v) FROM a") == *',370,45150]'* ]]
+    [[ $(reply 0 "SELECT count(v) FROM a") != *values* ]]
+    run -2 cluster move x.a 2 --parts 65
 }
 
 @test "what an interrupted move has copied is never seen" {
-    place x.a --by n
+    cluster place x.a --by n
     [ "$(write "$(for i in {1..3000}; do echo "a,n=$i v=1 $i"; done)")" = 204 ]
     for delay in 0.02 0.05 0.1 0.2 0.4; do
-        timeout -s KILL "$delay" tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a "$(group_of 1)" || true
-        [[ $(ask 2 "SELECT count(v) FROM a") == *',3000]'* ]]
-        [[ $(ask 2 "SHOW SERIES EXACT CARDINALITY FROM a") == *'[3000]'* ]]
+        timeout -s KILL "$delay" tsm-cluster -H "$(url 0)" move x.a 2 || true
+        [[ $(reply 2 "SELECT count(v) FROM a") == *',3000]'* ]]
+        [[ $(reply 2 "SHOW SERIES EXACT CARDINALITY FROM a") == *'[3000]'* ]]
     done
-    place x.barrier "$(group_of 0)" # waits for the killed move's last change of the map
-    tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a "$(group_of 0)"
-    [[ $(ask 2 "SELECT count(v) FROM a") == *',3000]'* ]]
-    [[ $(ask 0 "SELECT count(v) FROM a") == *',3000]'* ]]
-    [[ $(ask 1 "SELECT count(v) FROM a") != *values* ]]
+    cluster place x.barrier 1 # waits for the killed move's last change of the map
+    cluster move x.a 1
+    [[ $(reply 2 "SELECT count(v) FROM a") == *',3000]'* ]]
+    [[ $(reply 0 "SELECT count(v) FROM a") == *',3000]'* ]]
+    [[ $(reply 1 "SELECT count(v) FROM a") != *values* ]]
 }
 
 # The group that does not own x.old.
 other_group() {
-    tsm-cluster -H "http://127.0.0.1:${ports[0]}" groups | awk '$2 == "0" {print $1}'
+    cluster groups | awk '$2 == "0" {print $1}'
 }
 
 @test "a move drops nothing that only the new group has" {
-    kill -9 "${pids[@]}"
-    wait 2>/dev/null || true
-    rm -r node0 node1 spool
+    crash 0 1 2
+    rm -r node?
     echo 'old v=1 1' | tsm-ingest -q -d node0 -b x
     echo 'old v=2 2' | tsm-ingest -q -d node1 -b x
-    start 0
-    start 1
-    tsm-proxy -d spool --bind "127.0.0.1:${ports[2]}" --cluster "127.0.0.1:${ports[0]}" 2>proxy.log 3>&- &
-    pids[2]=$!
-    wait_until has_groups 2
+    start_cluster
     wait_until eval '[ "$(other_group | wc -l)" = 1 ]'
-    run -1 tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.old "$(other_group)"
+    run -1 cluster move x.old "$(other_group)"
     [[ $output == *"holds points of old that it does not own"* ]]
-    local n
-    for n in 0 1; do
-        curl -fsS "127.0.0.1:${ports[n]}/query?db=x&local=true&q=SELECT+sum(v)+FROM+old" |
-            grep ",$((n + 1))]"
-    done
+    reply 0 'SELECT sum(v) FROM old' | grep -F ',1]'
+    reply 1 'SELECT sum(v) FROM old' | grep -F ',2]'
 }
 
 # Damages the log of a node, and repairs it.
 repair_log() {
-    kill -9 "${pids[$1]}"
-    wait "${pids[$1]}" || true
+    crash "$1"
     local segments=("node$1"/raft/segment-*)
     printf damaged | dd of="${segments[-1]}" bs=1 seek=60 conv=notrunc status=none
     run tsm-inspect repair "node$1"
     [[ $output == *"node$1/raft.bad"* ]]
-    start "$1"
+    start_node "$1" --map "$(url 0)"
 }
 
 @test "a group whose log had to be repaired is the same group for the others" {
-    place x.a "$(group_of 0)"
-    place x.b "$(group_of 1)"
+    cluster place x.a 1
+    cluster place x.b 2
     [ "$(write $'a v=1 1\nb v=1 1')" = 204 ]
     for node in 0 1; do
         repair_log "$node"
@@ -340,35 +300,27 @@ repair_log() {
         has_groups 2
     done
     [[ $(answer_to "SELECT count(v) FROM a, b") == *',3]'*',3]'* ]]
-    create() {
-        acknowledged "$(curl -sS -o answer -w '%{http_code}' "$(url 2)/query" \
-            -d 'q=CREATE DATABASE later')" 200
-    }
-    retry create # after the new epoch
-    run -1 grep error answer
+    retry must 2 'CREATE DATABASE later' # after the new epoch
     wait_until knows 1 later
 }
 
 @test "a node that the map has as two groups keeps its points" {
-    local old
-    old=$(group_of 1)
-    place x.a "$old"
+    cluster place x.a 2
     [ "$(write 'a v=1 1')" = 204 ]
-    kill -9 "${pids[1]}"
-    wait "${pids[1]}" || true
+    crash 1
     printf xxxx | dd of=node1/raft/member bs=1 seek=20 conv=notrunc status=none # it has the group's id
     tsm-inspect repair node1
-    start 1
+    start_node 1 --map "$(url 0)"
     wait_until has_groups 3
-    run -2 tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a 3
-    [[ $output == *"groups $old and 3 are the same machine"* ]]
-    [[ $(ask 1 "SELECT count(v) FROM a") == *',1]'* ]]
-    tsm-cluster -H "http://127.0.0.1:${ports[0]}" forget "$old" 3
+    run -2 cluster move x.a 3
+    [[ $output == *"groups 2 and 3 are the same machine"* ]]
+    [[ $(reply 1 "SELECT count(v) FROM a") == *',1]'* ]]
+    cluster forget 2 3
     has_groups 2
     wait_until written 'a v=2 2'
     [[ $(answer_to "SELECT count(v) FROM a") == *',2]'* ]]
-    retry tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a "$(group_of 0)"
-    [[ $(ask 2 "SELECT count(v) FROM a") == *',2]'* ]]
+    retry cluster move x.a 1
+    [[ $(reply 2 "SELECT count(v) FROM a") == *',2]'* ]]
 }
 
 written() {
@@ -376,7 +328,7 @@ written() {
 }
 
 answers() {
-    ask 2 "$1" | grep -v '"error"'
+    reply 2 "$1" | grep -v '"error"'
 }
 
 # The proxy's first answer that is no error: a recovered first group takes writes before queries.
@@ -385,96 +337,71 @@ answer_to() {
 }
 
 knows() {
-    [[ $(ask "$1" "SHOW DATABASES") == *"$2"* ]]
-}
-
-# member N [JOIN]: one of a group of three.
-member() {
-    tsm-raftd -d "member$1" --bind "127.0.0.1:${ports[$1]}" --raft-address "127.0.0.1:${ports[$(($1 + 3))]}" --cluster-key key \
-        ${2:+--join "127.0.0.1:${ports[$(($2 + 3))]}"} --backup-bind none --memory 64M --map "127.0.0.1:${ports[0]}" 2>>"log$1" 3>&- &
-    pids[$1]=$!
+    [[ $(reply "$1" "SHOW DATABASES") == *"$2"* ]]
 }
 
 has_members() {
-    [ "$(tsm-cluster -H "http://127.0.0.1:${ports[0]}" groups | grep -o http: | wc -l)" -eq "$1" ]
+    [ "$(cluster groups | grep -o http: | wc -l)" -eq "$1" ]
 }
 
 @test "a group that was recovered out of one member is the same group for the others" {
-    read -ra more < <(free_ports 6)
-    ports+=("${more[@]}")
-    head -c 32 /dev/urandom | base64 >key
-    member 3
-    member 4 3
-    member 5 3
+    members='3 4 5' start_group --map "$(url 0)" "$FIXED_LEADER"
     wait_until has_members 5
-    ready 3 4 5 --voters 3
-    place x.a "$(group_of 3)"
+    cluster place x.a "$(group_of 3)"
     [ "$(write 'a v=1 1')" = 204 ]
-    [[ $(curl -sS "127.0.0.1:${ports[5]}/query?db=x&consistency=strong" --data-urlencode 'q=SELECT v FROM a') == *',1]'* ]]
-    kill -9 "${pids[3]}" "${pids[4]}"
-    kill "${pids[5]}"
-    wait "${pids[@]:3}" || true
-    tsm-cluster -d member5 recover
-    member 5
+    holds 5 a 1
+    crash 3 4
+    stop 5
+    tsm-cluster -d node5 recover
+    spawn_member 5 --map "$(url 0)"
     wait_until has_members 3
     has_groups 3
     wait_until written 'a v=2 2'
     [[ $(answer_to "SELECT count(v) FROM a") == *',2]'* ]]
 
     # Who was left behind does not come back with its data.
-    member 3
+    spawn_member 3 --map "$(url 0)"
     sleep 2
     has_members 3
-    [[ $(ask 2 "SELECT count(v) FROM a") == *',2]'* ]]
+    [[ $(reply 2 "SELECT count(v) FROM a") == *',2]'* ]]
 
     # The proxy does not write to such members either, also when they are a majority.
-    member 4
-    wait_until has_leader 3
+    spawn_member 4 --map "$(url 0)"
+    leader 3
     wait_until refuses_writes 3
-    kill -9 "${pids[5]}"
-    run -28 curl -m 2 -sS "127.0.0.1:${ports[2]}/write?db=x" --data-binary 'a v=3 3' # nobody takes it
-}
-
-has_leader() {
-    [[ $(curl -sS "127.0.0.1:${ports[$1]}/cluster/status") == *'"leader":true'* ]]
+    crash 5
+    run -28 curl -m 2 -sS "$(url 2)/write?db=x" --data-binary 'a v=3 3' # nobody takes it
 }
 
 refuses_writes() {
-    acknowledged "$(curl -sS -o answer -w '%{http_code}' "$(url "$1")/write?db=x" -d 'a v=1 1')" ||
-        [ $? = 75 ] || return 98
-    grep -q 'refuses this node' answer
+    gives 204 "$1" 'write?db=x' -d 'a v=1 1' || [ $? = 75 ] || return 98
+    grep -q 'refuses this node' body
 }
 
 @test "a group that came back out of a backup takes the place of the old one" {
-    local first="http://127.0.0.1:${ports[0]}" old
-    old=$(group_of 1)
-    place x.a "$old"
-    place x.b "$(group_of 0)"
+    cluster place x.a 2
+    cluster place x.b 1
     [ "$(write $'a v=1 1\nb v=1 1')" = 204 ]
     tsm-cluster -q -d node1 backup saved
-    run -2 tsm-cluster -H "$first" forget "$old"
+    run -2 cluster forget 2
     [[ $output == *"still answers"* ]]
-    kill -9 "${pids[1]}"
-    wait "${pids[1]}" || true
-    run -1 tsm-cluster -H "$first" forget "$old"
+    crash 1
+    run -1 cluster forget 2
     [[ $output == *"still has x.a"* ]]
 
-    read -ra more < <(free_ports 4)
-    ports+=("${more[@]}")
     tsm-cluster -q restore saved node3
-    start 3
+    start_node 3 --map "$(url 0)"
     wait_until has_groups 3
-    tsm-cluster -H "$first" forget "$old" "$(group_of 3)"
+    cluster forget 2 "$(group_of 3)"
     has_groups 2
-    [ "$(group_of 3)" = "$old" ]
+    [ "$(group_of 3)" = 2 ]
     wait_until written 'a v=2 2'
     [[ $(answer_to "SELECT count(v) FROM a, b") == *',2]'*',1]'* ]]
 
     # A group without measurements can go.
-    start 4
+    start_node 4 --map "$(url 0)"
     wait_until has_groups 3
-    old=$(group_of 4)
-    kill -9 "${pids[4]}"
-    tsm-cluster -H "$first" forget "$old"
+    crash 4
+    cluster forget "$(group_of 4)"
     has_groups 2
 }

@@ -6,19 +6,14 @@ bats_require_minimum_version 1.5.0
 
 load nodes
 
-# order N COMMAND…
-order() {
-    tsm-cluster -H "$(at "$1")" "${@:2}"
-}
-
 has_groups() {
-    [ "$(order "$1" groups | awk '/^[0-9]/ {print $1}' | xargs)" = "$2" ]
+    [ "$(tsm-cluster -H "$(url "$1")" groups | awk '/^[0-9]/ {print $1}' | xargs)" = "$2" ]
 }
 
 # Group 1 has x.a, group 2 has x.m.
 filled() {
     two_groups
-    order 0 place x.a 1
+    cluster place x.a 1
     put 204 2 '' 'a v=1 1' 'm v=2 1'
 }
 
@@ -26,8 +21,8 @@ filled() {
 from_backup() {
     local n group=0
     for n; do
-        tsm-cluster restore saved "dir$n" --group $((++group))
-        node "$n" --map "$(at "$1")"
+        tsm-cluster restore saved "node$n" --group $((++group))
+        start_node "$n" --map "$(url "$1")"
     done
 }
 
@@ -35,7 +30,7 @@ lose() {
     local n
     for n; do
         stop "$n" KILL
-        mv "dir$n" "lost$n"
+        mv "node$n" "lost$n"
     done
 }
 
@@ -51,7 +46,7 @@ is_refused() {
 @test "an empty node at a member's address gets no points and no place in the map" {
     filled
     lose 1
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     wait_until grep -q 'is empty, but has the address of a member of group 2' log0
     has_groups 0 '1 2'
     wait_until is_refused 1
@@ -59,9 +54,9 @@ is_refused() {
     grep -q 'a request is refused.*not mounted' log1
     put 204 2 consistency=any 'm v=3 2'
     stop 1
-    rm -r dir1
-    mv lost1 dir1
-    node 1 --map "$(at 0)"
+    rm -r node1
+    mv lost1 node1
+    start_node 1 --map "$(url 0)"
     wait_until holds 2 m '2 3'
     gives 400 1 ping -H 'X-Tsm-For: 1:2'
 }
@@ -72,32 +67,32 @@ is_refused() {
     lose 0
     stop 1
     stop 2
-    node 0 --map "$(at 0)"
-    node 1 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
+    start_node 1 --map "$(url 0)"
     wait_until grep -q 'is not of cluster' log0
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    start_proxy 2
     wait_until grep -q 'is not of cluster' log2
     wait_until holds 2 m 2
     wait_until has_groups 0 1
 }
 
 @test "a proxy in front of one group without a map does not take an empty node for it" {
-    node 0
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    start_node 0
+    start_proxy 2
     ready 0 2
     must 2 'CREATE DATABASE x'
     put 204 2 '' 'm v=1 1'
     lose 0
-    node 0
+    start_node 0
     wait_until grep -q 'is not of cluster' log0
     gives 503 2 query -d 'q=CREATE DATABASE x'
 }
 
 @test "an empty node founds no cluster beside the other nodes of its --map" {
-    node 0 --map "$(at 0),$(at 1)" --role meta
+    start_node 0 --map "$(url 0),$(url 1)" --role meta
     ready 0
     must 0 'CREATE DATABASE x'
-    node 1 --map "$(at 1),$(at 0)" --role meta
+    start_node 1 --map "$(url 1),$(url 0)" --role meta
     wait_until grep -q 'all requests are refused' log1
     gives 503 1 query -d 'q=CREATE DATABASE y'
 }
@@ -105,25 +100,25 @@ is_refused() {
 @test "a restored first group waits for the newest map, and its changes count again" {
     filled
     must 2 'CREATE DATABASE gone'
-    run -0 tsm-cluster -d dir0 backup saved
+    run -0 tsm-cluster -d node0 backup saved
     [[ $output == *"only one group"* ]]
-    run -0 tsm-ship -d dir0 --to "file://$PWD/pool" --backup one
+    run -0 tsm-ship -d node0 --to "file://$PWD/pool" --backup one
     [[ $output == *"only one group"* ]]
     must 2 'DROP DATABASE gone'
-    order 0 place x.new 2
-    order 0 move x.a 2
+    cluster place x.new 2
+    cluster move x.a 2
     put 204 2 '' 'a v=5 1' 'new v=6 1'
     stop 1
     lose 0
-    tsm-cluster restore saved dir0
-    node 0 --map "$(at 0)"
+    tsm-cluster restore saved node0
+    start_node 0 --map "$(url 0)"
     wait_until has_groups 0 '1 2 3'
-    order 0 forget 1 3
+    cluster forget 1 3
     wait_until waits_for 0 2
-    run -75 order 0 place x.new 1
+    run -75 cluster place x.new 1
     stop 0 KILL
-    node 0 --map "$(at 0)"
-    node 1 --map "$(at 0)" --backup-bind "127.0.0.1:${ports[5]}"
+    start_node 0 --map "$(url 0)"
+    start_node 1 --map "$(url 0)" --backup-bind "127.0.0.1:${ports[5]}"
     retry must 2 'CREATE DATABASE later'
     printf '\3\1{"Type":1}\n' >"/dev/tcp/127.0.0.1/${ports[5]}" # influxd backup begins so
     wait_until grep -q 'only one group' log1
@@ -139,33 +134,33 @@ is_refused() {
 @test "a first group whose directory was set back takes the newest map" {
     filled
     stop 0
-    cp -a dir0 older
-    node 0 --map "$(at 0)"
+    cp -a node0 older
+    start_node 0 --map "$(url 0)"
     ready 0 1
     for n in {0..29}; do
-        order 0 place "x.new$n" 2
+        cluster place "x.new$n" 2
     done
     wait_until put 204 2 '' 'new29 v=6 1'
     wait_until holds 2 new29 6
     lose 0
-    mv older dir0
-    node 0 --map "$(at 0)"
+    mv older node0
+    start_node 0 --map "$(url 0)"
     wait_until grep -q 'a new epoch' log0
-    run -2 order 0 place x.new0 1
+    run -2 cluster place x.new0 1
 }
 
 @test "a cluster is restored beside the running one, and then in its place" {
     filled
-    order 1 backup -n saved
+    tsm-cluster -H "$(url 1)" backup -n saved
     [ ! -e saved ]
-    order 1 backup saved
+    tsm-cluster -H "$(url 1)" backup saved
     put 204 2 '' 'm v=3 2'
-    run -0 order 0 backup saved
+    run -0 cluster backup saved
     [[ ${lines[0]} == *'group-1: 1 files, 0 of them new'* ]]
     tsm-inspect verify saved
-    order 0 move x.m 1
+    cluster move x.m 1
     put 204 2 '' 'm v=4 3'
-    order 0 restore saved x again
+    cluster restore saved x again
     db=again wait_until holds 2 a,m '1 2 3'
 
     from_backup 3 4
@@ -176,63 +171,63 @@ is_refused() {
 
     lose 0 1
     tsm-cluster restore saved all
-    mv all/group-1 dir0
-    mv all/group-2 dir1
-    node 1 --map "$(at 0)"
-    node 0 --map "$(at 0)"
+    mv all/group-1 node0
+    mv all/group-2 node1
+    start_node 1 --map "$(url 0)"
+    start_node 0 --map "$(url 0)"
     wait_until holds 2 a,m '1 2 3'
-    order 0 move x.a 2
+    cluster move x.a 2
     wait_until holds 2 a,m '1 2 3'
 }
 
 @test "copies that join the running cluster get nothing, and inherit only from their originals" {
     filled
-    order 0 backup saved
+    cluster backup saved
     for n in 3 4; do
-        tsm-cluster restore saved "dir$n" --group $((n - 2))
-        node "$n" --map "$(at 0)"
+        tsm-cluster restore saved "node$n" --group $((n - 2))
+        start_node "$n" --map "$(url 0)"
         wait_until has_groups 0 "$(seq -s ' ' "$n")"
     done
     ready 0
     put 204 0 '' new{1..8}' v=1 1'
-    order 0 place x.split --by host
-    run -1 order 0 place x.other 3
-    run -2 order 0 move x.a 4
-    [ "$(order 0 groups | awk '/^[34]/ {print $2}' | xargs)" = '0 0' ]
-    run order 0 status
+    cluster place x.split --by host
+    run -1 cluster place x.other 3
+    run -2 cluster move x.a 4
+    [ "$(cluster groups | awk '/^[34]/ {print $2}' | xargs)" = '0 0' ]
+    run cluster status
     [[ $output == *"group 3 is a restored copy"*"group 4 is a restored copy"* ]]
     lose 1
-    run -1 order 0 forget -n 2
+    run -1 cluster forget -n 2
     [[ $output == *"still has x."* ]]
-    run -2 order 0 forget 2 1
+    run -2 cluster forget 2 1
     [[ $output == *"is the first group"* ]]
-    run -2 order 0 forget -n 2 3
+    run -2 cluster forget -n 2 3
     [[ $output == *"restored from another group"* ]]
-    run -2 order 0 forget 4 2
+    run -2 cluster forget 4 2
     [[ $output == *"is the older one"* ]]
-    order 0 forget -n 2 4
-    order 0 forget 2 4
-    order 0 place x.other 2
+    cluster forget -n 2 4
+    cluster forget 2 4
+    cluster place x.other 2
     wait_until holds 2 m 2
 }
 
 has_copy() {
-    compgen -G "dir$1/raft/copy-*/0"
+    compgen -G "node$1/raft/copy-*/0"
 }
 
 @test "a backup has a measurement that moves to a group whose files are pinned already" {
     filled
-    node 3 --map "$(at 0)"
+    start_node 3 --map "$(url 0)"
     ready 3 0 --groups 3
-    order 0 place x.far 3
+    cluster place x.far 3
     put 204 2 '' 'far v=7 1'
     kill -STOP "${pids[1]}"
-    tsm-cluster -H "$(at 0)" backup saved 3>&- &
+    tsm-cluster -H "$(url 0)" backup saved 3>&- &
     pids[9]=$!
     wait_until has_copy 0
     kill -STOP "${pids[9]}"
     kill -CONT "${pids[1]}"
-    order 0 move x.far 1
+    cluster move x.far 1
     [ ! -e saved/cluster ]
     kill -CONT "${pids[9]}"
     wait "${pids[9]}"
@@ -244,36 +239,36 @@ has_copy() {
 
 @test "a cluster with users and a first group without points is restored" {
     export TSM_USER=root TSM_PASSWORD=secret TSM_RAFTD_AUTH=true
-    node 0 --map "$(at 0)" --role meta
-    node 1 --map "$(at 0)"
-    ready -d dir0
+    start_node 0 --map "$(url 0)" --role meta
+    start_node 1 --map "$(url 0)"
+    ready -d node0
     must 0 "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES"
-    ready -d dir1 --groups 1
+    ready -d node1 --groups 1
     gives 401 1 cluster/backup -X POST
     login=root:secret
     must 0 'CREATE DATABASE x'
     put 204 1 '' 'm v=1 1'
-    run -2 order 1 backup saved
-    order 0 backup saved
-    tsm-cluster restore saved dir3 --group 0
-    tsm-cluster restore saved dir4 --group 1
-    node 3 --map "$(at 3)" --role meta
-    node 4 --map "$(at 3)"
+    run -2 tsm-cluster -H "$(url 1)" backup saved
+    cluster backup saved
+    tsm-cluster restore saved node3 --group 0
+    tsm-cluster restore saved node4 --group 1
+    start_node 3 --map "$(url 3)" --role meta
+    start_node 4 --map "$(url 3)"
     wait_until holds 3 m 1
 }
 
 @test "a renewal counts for all groups or for none, and damage is found" {
     filled
-    order 0 backup saved
+    cluster backup saved
     cp -a saved before
     put 204 2 '' 'a v=3 2' 'm v=4 2'
     mkdir saved/group-2/raft # fails after group 1 is copied
-    run -1 order 0 backup saved
+    run -1 cluster backup saved
     rmdir saved/group-2/raft
-    order 0 restore saved x old
+    cluster restore saved x old
     db=old wait_until holds 2 a,m '1 2'
 
-    order 0 backup saved
+    cluster backup saved
     mkdir saved/group-2/backup.new # as after a kill that follows the cluster's manifest
     mv saved/group-2/backup saved/group-2/backup.new/staged
     cp before/group-2/backup saved/group-2/
@@ -288,40 +283,35 @@ has_copy() {
     run -5 tsm-inspect verify saved
     [[ $output == *"saved/cluster: is damaged"* ]]
     truncate -s 10 saved/group-1/data/x/*/*/*.tsm
-    order 0 backup saved
+    cluster backup saved
     tsm-cluster restore saved new
     run -1 tsm-cluster restore saved new
-    run -1 order 0 backup new
+    run -1 cluster backup new
     stop 1
-    run -75 order 0 backup saved
+    run -75 cluster backup saved
     [[ $output == *"group 2"* ]]
     tsm-inspect verify saved
 }
 
-# member N RAFT OPTION…: of the first group, which is the nodes 0 and 3.
-member() {
-    node "$1" --raft-address "127.0.0.1:${ports[$2]}" --cluster-key key --map "$(at 0),$(at 3)" \
-        "${@:3}"
-}
-
 @test "a first group that is recovered from a member behind it forgets no move" {
-    (umask 077 && head -c 32 /dev/urandom | base64 >key)
-    member 0 4
-    member 3 5 --join "127.0.0.1:${ports[4]}"
-    node 1 --map "$(at 0),$(at 3)"
+    map=$(url 0),$(url 3)
+    spawn_member 0 --map "$map"
+    spawn_member 3 --map "$map" --join "$(raft 0)"
+    ready 0 3
+    start_node 1 --map "$map"
     ready 1 3 0 --groups 2
     must 0 'CREATE DATABASE x'
     has_groups 0 '1 2'
-    order 0 place x.m 1
+    cluster place x.m 1
     put 204 0 '' 'm v=1 1' 'm v=2 2'
     wait_until holds 3 m '1 2'
     stop 3 KILL
-    retry order 0 move x.m 2
+    retry cluster move x.m 2
     wait_until put 204 1 '' 'm v=5 1'
     retry must 1 'DELETE FROM m WHERE time = 2s'
     lose 0
-    tsm-cluster -d dir3 recover
-    member 3 5
+    tsm-cluster -d node3 recover
+    spawn_member 3 --map "$map"
     wait_until must 3 'SELECT v FROM m'
     [ "$(jq -c '[.results[0].series[0].values[][1]]' body)" = '[5]' ]
     retry must 1 'CREATE DATABASE later'
@@ -330,17 +320,17 @@ member() {
 
 @test "a group out of an older backup brings nothing back that has moved" {
     filled
-    order 0 place x.stays 2
+    cluster place x.stays 2
     put 204 2 '' 'm v=3 2' 'stays v=4 1'
-    order 0 backup saved
-    order 0 move x.m 1
+    cluster backup saved
+    cluster move x.m 1
     must 2 'DELETE FROM m WHERE time = 1s'
     lose 1
-    tsm-cluster restore saved/group-2 dir3
-    node 3 --map "$(at 0)"
-    node 1 --map "$(at 0)" # an empty node at the old address is not the old group
-    wait_until order 0 --dry-run forget 2 3
-    retry order 0 forget 2 3
+    tsm-cluster restore saved/group-2 node3
+    start_node 3 --map "$(url 0)"
+    start_node 1 --map "$(url 0)" # an empty node at the old address is not the old group
+    wait_until cluster --dry-run forget 2 3
+    retry cluster forget 2 3
     wait_until holds 2 '/./' '1 3 4'
     wait_until holds 3 '/./' '1 3 4'
 }
@@ -358,14 +348,14 @@ pins() {
     head -c 4500000 /dev/urandom | base64 -w 50000 | awk '{print "a s=\"" $0 "\"", NR}' >large
     gives 204 0 'write?db=x' --data-binary @large
     gives 204 1 'write?db=x' --data-binary "$(sed 's/^a/m/; q' large)" # worth an eviction
-    order 0 backup saved # puts the points into files
-    find dir1 -name '*.tsm' -exec touch -d '3 days ago' {} +
-    tsm-ship -d dir1 --to "file://$PWD/pool" --evict
-    compgen -G 'dir1/data/x/*/*/*.tail'
-    order 0 backup saved --references
-    order 0 backup saved --references
+    cluster backup saved # puts the points into files
+    find node1 -name '*.tsm' -exec touch -d '3 days ago' {} +
+    tsm-ship -d node1 --to "file://$PWD/pool" --evict
+    compgen -G 'node1/data/x/*/*/*.tail'
+    cluster backup saved --references
+    cluster backup saved --references
     [ "$(pins)" = 1 ]
-    order 0 backup saved
+    cluster backup saved
     [ "$(pins)" = 0 ]
     rm -r pool
     for n in 0 1 2; do wait_until misses_file "$n"; done
@@ -377,36 +367,36 @@ pins() {
 
 @test "the backup of a cluster keeps a file that a group has lost, and saves all else" {
     filled
-    order 0 backup saved
-    rm dir0/data/x/*/*/*.tsm
+    cluster backup saved
+    rm node0/data/x/*/*/*.tsm
     put 204 2 '' 'm v=3 2'
-    run -5 order 0 backup saved
+    run -5 cluster backup saved
     [[ $output == *'is missing; the backup has an intact copy'* ]]
     tsm-cluster restore saved all
     tsm-inspect export all/group-1 | grep -q '^a v=1'
     tsm-inspect export all/group-2 | grep -q '^m v=3'
-    run -5 order 0 backup first
+    run -5 cluster backup first
     run -5 tsm-cluster restore first rest
     tsm-inspect export rest/group-2 | grep -q '^m v=3'
 }
 
 @test "generations of a cluster share files, and leave out a group that was removed" {
     filled
-    order 0 backup --keep-last 2 dated
-    run -0 order 0 backup --keep-last 2 dated
+    cluster backup --keep-last 2 dated
+    run -0 cluster backup --keep-last 2 dated
     [[ $output == *dated/2*Z/group-2:\ 1\ files,\ 0\ of* ]]
-    order 0 drain 2
+    cluster drain 2
     stop 1
-    order 0 forget 2
-    order 0 backup --keep-last 2 dated
+    cluster forget 2
+    cluster backup --keep-last 2 dated
     set -- dated/*
     [ $# -eq 2 ]
     tsm-inspect verify "$@"
     [ ! -e "$2/group-2" ]
-    run -2 order 2 backup --keep-last 1 dated
+    run -2 tsm-cluster -H "$(url 2)" backup --keep-last 1 dated
     [[ $output == *"not a proxy"* ]]
     echo rot >"$2/cluster" # A generation that cannot be restored must not displace the first.
-    run -0 order 0 backup --keep-last 2 dated
+    run -0 cluster backup --keep-last 2 dated
     [[ $output == *"$2/cluster: is damaged"* ]]
     mv "$1" saved
     from_backup 3 4

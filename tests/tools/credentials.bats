@@ -6,25 +6,13 @@ bats_require_minimum_version 1.5.0
 load nodes
 
 bare() {
-    login='' at "$1"
+    login='' url "$1"
 }
 
 # as LOGIN COMMAND…
 as() {
     local login=$1
     "${@:2}"
-}
-
-member() {
-    node "$1" --map "$(bare 0)" --auth "${@:2}"
-}
-
-proxy() {
-    serve 2 tsm-proxy --cluster "$(bare 0)" --auth "$@"
-}
-
-cluster() {
-    tsm-cluster -H "$(at 0)" "$@"
 }
 
 # The valid credential of server N.
@@ -41,7 +29,7 @@ admits() {
 # Node 0, which is given no password.
 first_group() {
     echo word >password
-    member 0
+    start_node 0 --map "$(bare 0)" --auth
     must 0 "CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES"
     login=boss:word
     must 0 "CREATE DATABASE x; CREATE USER ann WITH PASSWORD 'a'; GRANT ALL ON x TO ann"
@@ -52,8 +40,8 @@ first_group() {
 # And node 1, which has x.m, and the proxy.
 enrolled_cluster() {
     first_group
-    member 1 -u boss --password-file password
-    TSM_PASSWORD=word proxy -u boss
+    start_node 1 --map "$(bare 0)" --auth -u boss --password-file password
+    TSM_PASSWORD=word login='' start_proxy 2 --auth -u boss
     ready 0 1 2 --groups 2
     cluster place x.m 2
     for n in 0 1 2; do wait_until id_of $n; done
@@ -69,22 +57,22 @@ enrolled_cluster() {
     for n in 1 2; do
         wait_until admits 401 $n ann:a
         admits 401 $n boss:word
-        [ "$(stat -c %a dir$n/credential)" = 600 ]
+        [ "$(stat -c %a node$n/credential)" = 600 ]
         stop $n KILL
     done
-    member 1
-    proxy
+    start_node 1 --map "$(bare 0)" --auth
+    login='' start_proxy 2 --auth
     for n in 0 1 2; do wait_until holds $n 'm, n' '1 2'; done
     [ "$(cluster credentials | grep -c ' valid ')" = 3 ]
-    tsm-cluster -d dir1 backup copy
-    run -1 grep -rFf dir1/credential copy dir0 dir2 log?
+    tsm-cluster -d node1 backup copy
+    run -1 grep -rFf node1/credential copy node0 node2 log?
     stop 0
     sleep 4 # beyond the age for which a copy of the users counts as confirmed
     for n in 1 2; do wait_until admits 200 $n "$login"; done
 }
 
 says_fail() {
-    curl -sS -m 60 "$(at "$1")/health" | grep '"status":"fail"'
+    curl -sS -m 60 "$(url "$1")/health" | grep '"status":"fail"'
 }
 
 @test "a revoked holder refuses its clients, and stays out until its file is removed" {
@@ -93,22 +81,22 @@ says_fail() {
     run -1 as ann:a cluster credentials
     as ann:a gives 403 0 "cluster/revoke?credential=$(id_of 1)" -d ''
     as '' gives 403 0 'cluster/enrol?holder=twin' -d "$(printf %032d 0)" \
-        -H "X-Tsm-Credential: $(cat dir2/credential)"
+        -H "X-Tsm-Credential: $(cat node2/credential)"
     gives 400 0 'cluster/enrol?holder=short' -d 0
     cluster revoke -n "$(id_of 1)"
     for n in 1 2; do
         cluster revoke "$(id_of $n)"
         wait_until admits 503 $n ann:a
-        wait_until grep "was revoked: to enrol again, remove dir$n/credential" log$n
+        wait_until grep "was revoked: to enrol again, remove node$n/credential" log$n
         wait_until says_fail $n
     done
     stop 2
-    proxy -u boss --password-file password
+    login='' start_proxy 2 --auth -u boss --password-file password
     wait_until admits 503 2 ann:a
     run ! id_of 2
     stop 2
-    rm dir2/credential
-    proxy -u boss --password-file password
+    rm node2/credential
+    login='' start_proxy 2 --auth -u boss --password-file password
     wait_until id_of 2
     wait_until holds 2 n 2
     stop 0
@@ -116,21 +104,21 @@ says_fail() {
 }
 
 @test "after a restore a proxy enrols again, unless it was revoked" {
-    tsm-query -d dir0 "CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES"
+    tsm-query -d node0 "CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES"
     login=boss:word
-    node 0 --auth
-    tsm-cluster -d dir0 backup copy
+    start_node 0 --auth
+    tsm-cluster -d node0 backup copy
     for n in 2 3; do
-        serve $n tsm-proxy --cluster "$(at 0)" --auth
+        start_proxy $n --auth
         wait_until id_of $n
     done
     before=$(id_of 2)
     cluster revoke "$(id_of 3)"
     wait_until grep 'to enrol again' log3
     stop 0
-    rm -r dir0
-    tsm-cluster restore copy dir0
-    node 0 --auth
+    rm -r node0
+    tsm-cluster restore copy node0
+    start_node 0 --auth
     wait_until id_of 2
     [ "$(id_of 2)" = "$before" ]
     wait_until admits 200 2 "$login"
@@ -144,13 +132,13 @@ says_fail() {
     cluster backup copy
     for n in 0 1; do stop $n; done
     tsm-cluster restore copy new
-    for n in 0 1; do rm -r dir$n && mv new/group-$((n + 1)) dir$n; done
-    member 0
-    member 1 -u boss --password-file password
+    for n in 0 1; do rm -r node$n && mv new/group-$((n + 1)) node$n; done
+    start_node 0 --map "$(bare 0)" --auth
+    start_node 1 --map "$(bare 0)" --auth -u boss --password-file password
     for n in 0 1; do
-        wait_until test -s dir$n/credential
+        wait_until test -s node$n/credential
         as '' wait_until gives 200 $((1 - n)) 'query?q=SHOW+USERS' \
-            -H "X-Tsm-Credential: $(cat dir$n/credential)"
+            -H "X-Tsm-Credential: $(cat node$n/credential)"
     done
     ready 0 1
     wait_until holds 0 'm, n' '1 2'
@@ -193,41 +181,35 @@ says_fail() {
 @test "the password of one URL counts for all, and a silent member is passed over" {
     first_group
     must 0 "CREATE USER odd WITH PASSWORD 'a@b,c' WITH ALL PRIVILEGES"
-    node 3
+    start_node 3
     kill -STOP "${pids[3]}"
-    node 1 --auth --map "$(as odd:a%40b%2Cc at 3),$(as odd:a%40b%2Cc at 4),$(bare 0)"
+    start_node 1 --auth --map "$(as odd:a%40b%2Cc url 3),$(as odd:a%40b%2Cc url 4),$(bare 0)"
     wait_until id_of 1
     stop 3 KILL
 }
 
 @test "a member whose TLS handshake fails is passed over" {
-    node 0
+    start_node 0
     wrong=https://127.0.0.1:${ports[0]}
-    serve 2 tsm-proxy --cluster "$wrong/1,$wrong/2,$wrong/3,$wrong/4,$(at 0)"
+    launch 2 tsm-proxy -d node2 --cluster "$wrong/1,$wrong/2,$wrong/3,$wrong/4,$(url 0)"
     ready 2
     must 2 'SHOW DATABASES'
     run -1 grep -i ssl log2
 }
 
 @test "a member that is cut off from the first group's log does not admit an old password" {
-    read -ra ports < <(free_ports 7)
-    (umask 077 && openssl rand -hex 32 >key && openssl rand -hex 32 >other)
-    map=$(at 0),$(at 1),$(at 2)
-    voter() {
-        node "$1" --auth --map "$map" --raft-address "127.0.0.1:${ports[$1 + 4]}" \
-            --cluster-key "${@:2}"
-    }
-    tsm-query -d dir0 "CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES; CREATE DATABASE x;
-        CREATE USER ann WITH PASSWORD 'a'; GRANT ALL ON x TO ann"
+    map=$(url 0),$(url 1),$(url 2)
+    tsm-query -d node0 "CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES;
+        CREATE DATABASE x; CREATE USER ann WITH PASSWORD 'a'; GRANT ALL ON x TO ann"
     login=boss:word
-    voter 0 key
-    for n in 1 2; do voter $n key --join "127.0.0.1:${ports[4]}"; done
+    start_group --auth --map "$map"
     wait_until id_of 2
     wait_until cluster status
     ready 2
     as ann:a must 2 'SHOW DATABASES'
     stop 2
-    voter 2 other
+    openssl rand -hex 32 >other
+    start_node 2 --auth --map "$map" --raft-address "$(raft 2)" --cluster-key other
     as ann:a wait_until gives 200 2 cluster/status
     ready 0
     retry must 0 "SET PASSWORD FOR ann = 'b'"
@@ -239,17 +221,17 @@ says_fail() {
     need_release 0.3.0
     first_group
     stop 0
-    node 0 --auth --map "$(at 0)"
-    PATH=$old:$PATH node 1 --auth --map "$(at 0)"
+    start_node 0 --auth --map "$(url 0)"
+    PATH=$old:$PATH start_node 1 --auth --map "$(url 0)"
     ready 0 --groups 2
     cluster place x.m 2
-    TSM_PASSWORD=word proxy -u boss
+    TSM_PASSWORD=word login='' start_proxy 2 --auth -u boss
     wait_until id_of 2
     ready 2
     put 204 2 '' 'm v=1 1'
     wait_until holds 0 m 1
     stop 1
-    node 1 --auth --map "$(at 0)"
+    start_node 1 --auth --map "$(url 0)"
     wait_until id_of 1
     must 0 "SET PASSWORD FOR boss = 'new'"
     wait_until admits 401 1 boss:word
@@ -257,25 +239,25 @@ says_fail() {
 }
 
 @test "a password file or a credential that is none stops the start" {
-    start=(timeout 60 tsm-proxy -d dir2 --bind "127.0.0.1:${ports[2]}" --cluster "$(at 0)")
+    start=(timeout 60 tsm-proxy -d node2 --bind "127.0.0.1:${ports[2]}" --cluster "$(url 0)")
     run -1 "${start[@]}" -u boss --password-file missing
     for text in '' 'one\ntwo\n' 'w\0o\0'; do
         printf %b "$text" >password
         run -2 "${start[@]}" -u boss --password-file password
         [[ $output == *'password: a password file is one line'* ]]
     done
-    mkdir dir2
-    echo 0123 >dir2/credential
+    mkdir node2
+    echo 0123 >node2/credential
     run -5 "${start[@]}"
-    [[ $output == *'dir2/credential is damaged'* ]]
+    [[ $output == *'node2/credential is damaged'* ]]
 }
 
 @test "a backup port beyond loopback gets a warning under --auth" {
-    node 0 --auth --backup-bind "127.0.0.1:${ports[1]}"
+    start_node 0 --auth --backup-bind "127.0.0.1:${ports[1]}"
     stop 0
     run -1 grep 'backup port' log0
     unshare -cn true || skip "no network namespace keeps the open port private"
-    unshare -cn tsm-raftd -d dir0 --bind none --auth --backup-bind :8088 -q 2>log0 3>&- &
+    unshare -cn tsm-raftd -d node0 --bind none --auth --backup-bind :8088 -q 2>log0 3>&- &
     pids[0]=$!
     wait_until grep 'warning: --auth does not protect the backup port :8088' log0
 }

@@ -2,7 +2,7 @@
 # tests/tools/csv_pieces.bats: a table that is loaded in several files is read alike in all of them.
 # shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own place; ports and pids
 bats_require_minimum_version 1.5.0
-load ../lib/testbed
+load ../lib/cluster
 
 setup() {
     enter_test 2
@@ -303,8 +303,8 @@ stations() {
 }
 
 @test "a daemon and a proxy give the same evidence" {
-    launch 0 tsm-raftd -d node --map "$(url 0)"
-    launch 1 tsm-proxy -d spool --cluster "$(url 0)"
+    start_node 0 --map "$(url 0)"
+    start_proxy 1
     ready 0 1
     for n in 0 1; do
         place=(-H "$(url $n)" -b "a$n")

@@ -4,13 +4,10 @@ bats_require_minimum_version 1.5.0
 load nodes
 
 @test "a write just after a database was dropped and created elsewhere is not dropped with it" {
-    node 0 --map "$(at 0)"
-    node 1 --map "$(at 0)"
-    ready 0 1 --groups 2
+    start_cluster
     must 0 'CREATE DATABASE x'
-    serve 2 tsm-proxy --cluster "$(at 0)"
     for turn in 0 2 4 6; do
-        tsm-cluster -H "$(at 0)" place "x.m$turn" 2
+        cluster place "x.m$turn" 2
         put 204 1 '' "m$turn v=1 1"
         must $((turn % 4)) 'DROP DATABASE x; CREATE DATABASE x'
         put 204 1 '' "m$turn v=2 2"

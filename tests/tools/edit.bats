@@ -70,8 +70,8 @@ each_command() {
 
 @test "the same through a proxy, for a measurement in two groups" {
     two_groups
-    tsm-cluster -H "$(at 0)" place x.m --by h
-    TSM_HOST=$(at 2) each_command
+    cluster place x.m --by h
+    TSM_HOST=$(url 2) each_command
 }
 
 @test "all policies are edited unless -p names one, and tsm-ingest loads the saved file" {
@@ -92,8 +92,8 @@ each_command() {
     local fields=$'Time=-0,_name="a\\"\n# b\\\\",f\\ \\=\xff=1e-300'
     local tags=$',_k=\'\xfe,a\\ b=\\,,a0=\\='
     store "_series$tags $fields "{-9223372036854775806,9223372036854775806}
-    node 0
-    for TSM_HOST in "$(at 0)" ''; do
+    start_node 0
+    for TSM_HOST in "$(url 0)" ''; do
         if [ "$TSM_HOST" ]; then
             tsm-inspect export -q tsm-data | tsm-ingest -q -H "$TSM_HOST"
             export TSM_HOST
@@ -231,17 +231,17 @@ killed() {
 }
 
 @test "no other spelling or address applies an expression again" {
-    node 0
+    start_node 0
     store 'm,g=b,h=a v=1 1'
-    TSM_HOST=$(at 0) store 'm,g=b,h=a v=1 1' 'm,h=c v=5 1'
+    TSM_HOST=$(url 0) store 'm,g=b,h=a v=1 1' 'm,h=c v=5 1'
     local edit=(--where "h = 'a' AND g = 'b' AND time < 9" set-field m 'v = abs(v) * 2')
     tsm-edit "${edit[@]}" # the directory has other data
-    TSM_HOST=$(at 0) && export TSM_HOST
+    TSM_HOST=$(url 0) && export TSM_HOST
     tsm-edit "${edit[@]}"
     refuses 0 'done before' set-field m '"v"=(2.0*ABS(v::field))' \
         --where "TIME<=8 and ('b'=\"g\") and h::tag='a'"
     refuses 1 'applied here before' -H "http://localhost:${ports[0]}" "${edit[@]}"
-    TSM_HOST='' run -1 tsm-edit -d dir0 "${edit[@]}"
+    TSM_HOST='' run -1 tsm-edit -d node0 "${edit[@]}"
     refuses 1 'applied here before' -p autogen "${edit[@]}"
     refuses 1 'applied here before' "${edit[@]:2}"
     refuses 1 'applied here before' --where 'h =~ /^a$/' "${edit[@]:2}"
@@ -259,8 +259,8 @@ stranger() {
 
 @test "an unfinished edit bars those of other users in all its groups, and convert bars deletes" {
     two_groups
-    tsm-cluster -H "$(at 0)" place x.n 1
-    TSM_HOST=$(at 2) && export TSM_HOST
+    cluster place x.n 1
+    TSM_HOST=$(url 2) && export TSM_HOST
     store 'm v=1 1' "m v=3 $W"
     killed rename-measurement m n
     stranger refuses 1 'another edit' rename-measurement n m
@@ -268,7 +268,7 @@ stranger() {
     tsm-edit undo saved && rm saved
     killed set-field m 'v = v * 2'
     stranger refuses 1 'another edit' set-field m 'v = v * 2'
-    tsm-cluster -H "$(at 0)" move x.m 1
+    cluster move x.m 1
     tsm-edit --save saved set-field m 'v = v * 2' && rm saved
     stranger tsm-edit rename-measurement m o
     killed convert o v integer
@@ -278,7 +278,7 @@ stranger() {
     done
     tsm-query 'DELETE FROM n'
     crash 0 1 # a replay must not carry them out
-    for n in 0 1; do node $n --map "$(at 0)"; done
+    for n in 0 1; do start_node $n --map "$(url 0)"; done
     ready 0 1 2
     tsm-edit --save saved convert o v integer
     tsm-query 'DELETE FROM o WHERE time = 1'
@@ -307,11 +307,11 @@ stops_after() {
 
 @test "convert stops after a delete that a restarted group has accepted" {
     two_groups
-    TSM_HOST=$(at 2) && export TSM_HOST
+    TSM_HOST=$(url 2) && export TSM_HOST
     store 'm v=1 1' "m v=3 $W"
     killed convert m v integer
     crash 0 1
-    for n in 0 1; do node $n --map "$(at 0)"; done
+    for n in 0 1; do start_node $n --map "$(url 0)"; done
     ready 0 1 2
     stops_after 'DELETE FROM m WHERE time > 1'
     has 'm v=1i 1'
@@ -385,7 +385,7 @@ stops_after() {
 
 @test "READ and WRITE suffice to find a shard's ends; a write limit takes the edit back" {
     local later=$((now + 10000000))000000000
-    node 0 --auth
+    start_node 0 --auth
     must 0 "CREATE USER admin WITH PASSWORD 'a' WITH ALL PRIVILEGES"
     login=admin:a
     must 0 "CREATE DATABASE x; CREATE USER u WITH PASSWORD 'u'; GRANT ALL ON x TO u"
@@ -403,7 +403,7 @@ stops_after() {
 
 @test "dense and evicted files are edited" {
     local lines
-    lines=$(awk 'BEGIN { while (++t < 3000) printf "m v=%di %d\n", rand() * 1e9, t }')
+    lines=$(awk 'BEGIN { srand(1); while (++t < 3000) printf "m v=%di %d\n", rand() * 1e9, t }')
     store "$lines"
     tsm-compact -q --cold 0 --dense all
     tsm-ship -q -d tsm-data --to "file://$PWD/pool" --evict
@@ -555,8 +555,8 @@ END
     refuses 0 'done before' "${edit[@]}"
     "$old/tsm-edit" rename-field m v w
     refuses 1 'applied here before' set-field m 'w = w * 2'
-    PATH=$old:$PATH node 0
-    TSM_HOST=$(at 0) each_command
+    PATH=$old:$PATH start_node 0
+    TSM_HOST=$(url 0) each_command
 }
 
 @test "a condition on a field selects no point that lacks it, also when it is repeated" {
@@ -617,8 +617,8 @@ shift_over_borders() {
     for by in '' 0s 1 --1h 1mo; do refuses 2 duration shift-time m n --by="$by"; done
     refuses 2 'the same' shift-time m m --by 1h
     refuses 2 'only for shift-time' rename-measurement m n --by 1h
-    node 0
-    TSM_HOST=$(at 0) shift_over_borders
+    start_node 0
+    TSM_HOST=$(url 0) shift_over_borders
 }
 
 @test "shift-time leaves a point whose old or new time has expired" {
@@ -671,24 +671,24 @@ shift_over_borders() {
 # holders MEASUREMENT: the nodes of two_groups that have points of it.
 holders() {
     for n in 0 1; do
-        curl -sS "$(at $n)/query?db=x&local=true&consistency=strong" -d "q=SELECT v FROM $1" |
+        curl -sS "$(url $n)/query?db=x&local=true&consistency=strong" -d "q=SELECT v FROM $1" |
             if grep -q values; then echo -n $n; fi
     done
 }
 
 @test "a new measurement is placed like the old one, and the loss of a split is announced" {
     two_groups
-    tsm-cluster -H "$(at 0)" place x.a --by h
-    TSM_HOST=$(at 2) && export TSM_HOST
+    cluster place x.a --by h
+    TSM_HOST=$(url 2) && export TSM_HOST
     store 'm v=1 1' 'a,h='{1..20}' v=1 1'
     tsm-edit rename-measurement m n
     tsm-edit rename-measurement a b
-    tsm-edit -H "$(at 1)" shift-time b c --by 1ns
+    tsm-edit -H "$(url 1)" shift-time b c --by 1ns
     [ "$(holders n) $(holders c)" = '1 01' ]
     refuses 0 'all go to one group' -qn rename-measurement c n
     run -0 tsm-edit -q rename-tag c h g
     [[ $output == *'tsm-cluster place'* ]]
-    tsm-cluster -H "$(at 0)" place x.d --by g
+    cluster place x.d --by g
     tsm-edit rename-measurement c d
     [ "$(holders d)" = 01 ]
     has 'n v=1 1' 'd,g='{1..20}' v=1 2'

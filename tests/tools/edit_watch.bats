@@ -63,7 +63,7 @@ race() {
 }
 
 @test "a daemon refuses disturbed, late and repeated steps, and a replay does not apply them" {
-    node 0 --udp-bind "127.0.0.1:${ports[1]}" --udp-database x
+    start_node 0 --udp-bind "127.0.0.1:${ports[1]}" --udp-database x
     must 0 'CREATE DATABASE x'
     race 0 0
     number=$((number - 1))
@@ -84,7 +84,7 @@ race() {
     step 400 0 watch
     step 400 0 other
     crash 0
-    node 0
+    start_node 0
     ready 0
     edit 409 0 'm v=6 6'
     holds 0 m '2 30 4 5'
@@ -94,21 +94,21 @@ race() {
     python3 "$root/tests/tools/subscriber.py" "${ports[3]}" got 3>&- &
     pids[3]=$!
     wait_until test -e got
-    node 0
-    must 0 "CREATE DATABASE x; CREATE SUBSCRIPTION s ON x.autogen DESTINATIONS ALL '$(at 3)'"
-    serve 1 tsm-proxy --cluster "$(at 0)"
+    start_node 0
+    must 0 "CREATE DATABASE x; CREATE SUBSCRIPTION s ON x.autogen DESTINATIONS ALL '$(url 3)'"
+    start_proxy 1
     ready 1
     race 1 0
     other 0 'm v=9 9'
     wait_until grep -q v=9 got
     [ "$(grep -o 'v=[0-9]*' got | xargs)" = 'v=1 v=3 v=2 v=9' ]
-    serve 2 tsm-proxy --backend "$(at 0)"
+    launch 2 tsm-proxy -d node2 --backend "$(url 0)"
     edit 400 2 'm v=1 1'
     grep -q -e --backend body
 }
 
 @test "an edit needs READ and WRITE, and only an administrator passes write limits" {
-    node 0 --auth
+    start_node 0 --auth
     must 0 "CREATE USER admin WITH PASSWORD 'a' WITH ALL PRIVILEGES"
     texts m >request
     step 401 0 watch
@@ -128,19 +128,13 @@ race() {
 }
 
 @test "any member takes an edit, and a watch ends with its leader's term, but not its claim" {
-    local n raft=("${ports[@]/#/127.0.0.1:}")
-    head -c 32 /dev/urandom | base64 >key
-    node 0 --cluster-key key --raft-address "${raft[3]}"
-    for n in 1 2; do
-        node $n --cluster-key key --raft-address "${raft[n + 3]}" --join "${raft[3]}"
-    done
-    ready 0 1 2 --voters 3
+    start_group "$FIXED_LEADER"
     must 0 'CREATE DATABASE x'
     race 1 2
-    tsm-cluster -H "$(at 0)" lead "${raft[4]}"
+    cluster lead "$(raft 1)"
     edit 409 2 'm v=40 4'
     other 1 'm v=4 4'
-    tsm-cluster -H "$(at 0)" lead "${raft[3]}"
+    cluster lead "$(raft 0)"
     remove 409 0 4 4 m
     watch 2 m
     edit 204 0 'm v=5 5'
@@ -148,8 +142,8 @@ race() {
         holds $n m '2 30 4 5'
     done
     gives 200 0 'edit?db=x&step=watch&edit=7&claim=2&canary=1' --data-binary $'\1m'
-    tsm-cluster -H "$(at 0)" lead "${raft[5]}"
-    run -1 tsm-query -H "$(at 1)" -b x 'DELETE FROM m'
+    cluster lead "$(raft 2)"
+    run -1 tsm-query -H "$(url 1)" -b x 'DELETE FROM m'
     [[ $output == *'is converting'* ]]
     gives 200 1 'edit?db=x&step=watch&edit=7&claim=2&canary=2' --data-binary $'\1m'
     must 0 'DROP SHARD 1'
@@ -159,7 +153,7 @@ race() {
 @test "a proxy and a node divide an edit among groups; a move or a drop disturbs it" {
     local n series=('s,host='{a..h})
     two_groups
-    tsm-cluster -H "$(at 0)" place x.s --by host
+    cluster place x.s --by host
     race 2 1
     for n in 2 0; do
         other 2 "${series[@]/%/ v=1 1}"
@@ -178,12 +172,12 @@ race() {
         grep -q values body
     done
     watch 2 m s
-    tsm-cluster -H "$(at 0)" move x.m 1
+    cluster move x.m 1
     remove 409 2 1 9 m
     holds 2 m '2 30'
     watch 2 m s
     must 0 'DROP DATABASE x; CREATE DATABASE x'
-    tsm-cluster -H "$(at 0)" place x.m 2
+    cluster place x.m 2
     edit 409 2 'm v=1 1'
 }
 
@@ -197,26 +191,26 @@ race() {
 
     local route='edit?db=x&step=watch&edit=7&canary' policy='RETENTION POLICY p ON x'
     gives 200 2 "$route=1" --data-binary $'\1m'
-    touch dir1/canaries/notes
+    touch node1/canaries/notes
     must 1 "CREATE $policy DURATION INF REPLICATION 1"
     gives 200 2 "$route=2" --data-binary $'\1m'
     crash 1
     ask 0 "DROP $policy" || true # The second group cannot confirm it.
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     ready 1
     retry must 1 "CREATE $policy DURATION INF REPLICATION 1"
-    [ "$(ls dir1/canaries)" = notes ]
+    [ "$(ls node1/canaries)" = notes ]
     gives 400 1 "$route=2" --data-binary $'\1m'
 }
 
 @test "tsm-edit fits its requests to --max-body-size" {
-    node 0 --max-body-size 4K
+    start_node 0 --max-body-size 4K
     must 0 'CREATE DATABASE x'
     for n in {1..6}; do
         other 0 "m,host=number-$n-"{1..100}' v=1 1'
     done
-    tsm-edit -H "$(at 0)" -b x convert m v integer
-    [ "$(tsm-query -H "$(at 0)" -b x -f line 'SELECT sum(v) FROM m')" = 'm sum=600i 0' ]
+    tsm-edit -H "$(url 0)" -b x convert m v integer
+    [ "$(tsm-query -H "$(url 0)" -b x -f line 'SELECT sum(v) FROM m')" = 'm sum=600i 0' ]
 }
 
 @test "a proxy does not confirm the end of a watch that a silent group has missed" {

@@ -1,26 +1,16 @@
 #!/usr/bin/env bats
 # tests/tools/first_group.bats: nodes and proxies that cannot ask for the users or the map.
-# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own pids; prepare sets root
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # variables are shared with tests/lib
 bats_require_minimum_version 1.5.0
 
-load s3/store
+load ../lib/cluster
 
 setup() {
-    prepare
-    read -ra ports < <(free_ports 5)
+    enter_test 3
+    node_options=(--memory 64M)
     first=http://boss:word@127.0.0.1:${ports[0]}
     boss="CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES"
     visitor="CREATE USER visitor WITH PASSWORD 'v' WITH ALL PRIVILEGES"
-}
-
-# node N OPTION…: number 0 is the first group.
-node() {
-    launch "$1" tsm-raftd -d "node$1" --backup-bind none --memory 64M "${@:2}"
-}
-
-# proxy OPTION…: has number 2.
-proxy() {
-    TSM_PASSWORD=word launch 2 tsm-proxy -d spool -u boss --cluster "127.0.0.1:${ports[0]}" "$@"
 }
 
 # answers N QUERY TEXT [OPTION…]: the response, followed by its status, has the text.
@@ -37,18 +27,15 @@ refuses_everything() {
     answers "$1" "$visitor" 'status 503'
     local route
     for route in GET:{ping,health,metrics,debug/vars} POST:{write,source,api/v1/prom/read} "${@:2}"; do
-        run -0 curl -s -o /dev/null -w '%{http_code}' -X "${route%:*}" \
-            "127.0.0.1:${ports[$1]}/${route#*:}?db=x"
-        echo "$route: $output"
-        [ "$output" = 503 ]
+        gives 503 "$1" "${route#*:}?db=x" -X "${route%:*}"
     done
 }
 
 @test "a new group refuses until it has the users" {
     tsm-query -d node0 "$boss"
-    node 1 --map "$first" --auth --ping-auth --metrics-auth
+    start_node 1 --map "$first" --auth --ping-auth --metrics-auth
     refuses_everything 1 GET:cluster/{status,meta} POST:cluster/change
-    node 0 --map "$first" --auth
+    start_node 0 --map "$first" --auth
     retry answers 1 "$visitor" 'status 401'
     answers 1 'SHOW USERS' '"values":[["boss",true]]' -u boss:word
 }
@@ -56,12 +43,12 @@ refuses_everything() {
 @test "an admin from before a group came to the cluster cannot change the cluster" {
     tsm-query -d node0 "$boss"
     tsm-query -d node1 "CREATE USER former WITH PASSWORD 'f' WITH ALL PRIVILEGES"
-    node 0 --map "$first" --auth
+    start_node 0 --map "$first" --auth
     ready -H "$first"
     answers 0 'CREATE DATABASE x' '{"statement_id":0}' -u boss:word
     tsm-cluster -H "$first" place x.pump 1
     kill -STOP "${pids[0]}"
-    node 1 --map "$first" --auth
+    start_node 1 --map "$first" --auth
     answers 1 "$visitor" 'status 503' -u former:f
     kill -CONT "${pids[0]}"
     retry answers 1 "$visitor" 'status 401' -u former:f
@@ -69,30 +56,29 @@ refuses_everything() {
 }
 
 @test "a member that has not joined its group refuses" {
-    (umask 077 && head -c 32 /dev/urandom | base64 >key)
-    node 1 --auth --ping-auth --metrics-auth --cluster-key key \
-        --raft-address "127.0.0.1:${ports[3]}" --join "127.0.0.1:${ports[4]}"
+    spawn_member 1 --auth --ping-auth --metrics-auth --join "$(raft 0)"
+    wait_until listens 1
     refuses_everything 1 GET:cluster/status
 }
 
 @test "a proxy whose catalog is older than the first admin refuses" {
-    node 0 --map "$first"
-    proxy
-    wait_until test -s spool/meta.db
+    start_node 0 --map "$first"
+    TSM_PASSWORD=word start_proxy 2 -u boss
+    wait_until test -s node2/meta.db
     stop 2
     ready 0
     answers 0 "$boss" '{"statement_id":0}'
     stop 0
-    proxy --auth --ping-auth --metrics-auth
+    TSM_PASSWORD=word start_proxy 2 -u boss --auth --ping-auth --metrics-auth
     refuses_everything 2 GET:proxy/status
-    node 0 --map "$first" --auth
+    start_node 0 --map "$first" --auth
     retry answers 2 "$visitor" 'status 401'
     answers 2 'SHOW USERS' '"values":[["boss",true]]' -u boss:word
 }
 
 @test "a new cluster gets its first admin at the first group, once" {
-    node 0 --map "$first" --auth
-    node 1 --map "$first" --auth
+    start_node 0 --map "$first" --auth
+    start_node 1 --map "$first" --auth
     answers 1 "$visitor" 'status 503'
     answers 0 "$boss" '{"statement_id":0}'
     answers 0 "$visitor" 'status 401'
@@ -100,9 +86,9 @@ refuses_everything() {
 }
 
 @test "every statement is answered or refused by a proxy while the first group is down" {
-    node 0 --map "$first"
-    node 1 --map "$first"
-    proxy
+    start_node 0 --map "$first"
+    start_node 1 --map "$first"
+    TSM_PASSWORD=word start_proxy 2 -u boss
     ready 0 1 2 --groups 2
     answers 2 "CREATE DATABASE x; $boss" '{"statement_id":1}'
     tsm-cluster -H "$first" place x.pump 2

@@ -5,10 +5,10 @@
 bats_require_minimum_version 1.5.0
 load s3/store
 load influxd
+load ../lib/cluster
 
 setup() {
     prepare
-    read -r port http other < <(free_ports 3)
     shard=data/data/db/autogen/1
     first=$shard/000000001-000000001.tsm
     second=$shard/000000002-000000001.tsm
@@ -18,7 +18,8 @@ setup() {
 
 # points FROM [MEASUREMENT]: 1000 points from that second on, with noise that is worth an eviction.
 points() {
-    awk -v from="$1" -v m="${2:-m}" 'BEGIN { for (i = 0; i < 1000; i++) print m, "v=" rand(), from + i }'
+    awk -v from="$1" -v m="${2:-m}" 'BEGIN { srand(1)
+        for (i = 0; i < 1000; i++) print m, "v=" rand(), from + i }'
 }
 
 ingest() {
@@ -52,17 +53,17 @@ state() {
     find data -type f -exec cksum {} + -o -print | sort
 }
 
-ask() {
+reply() {
     curl -sS "http://127.0.0.1:$1/query?db=db" --data-urlencode "q=$2" "${@:3}"
 }
 
 # warned PORT: each statement that touches the first shard has one warning.
 warned() {
-    ask "$1" 'SELECT count(v) FROM m; SELECT v FROM m LIMIT 1; SELECT v FROM m WHERE time > 100d;
+    reply "$1" 'SELECT count(v) FROM m; SELECT v FROM m LIMIT 1; SELECT v FROM m WHERE time > 100d;
         SHOW SERIES; SELECT count(v) INTO n FROM m' | tee body
     [ "$(jq -c '[.results[].messages | length]' body)" = '[1,1,0,1,1]' ]
     jq -e '.results[0] | .series[0].values[0][1] == 1000 and (.messages[0].text | test("1.tsm: the file is missing"))' body
-    ask "$1" 'SELECT count(v) FROM m' -H 'Accept: application/csv' | grep 'incomplete shard'
+    reply "$1" 'SELECT count(v) FROM m' -H 'Accept: application/csv' | grep 'incomplete shard'
 }
 
 # bats test_tags=quick
@@ -307,14 +308,14 @@ unhealthy() {
     start_raftd --backup-bind none --compact-interval 0s
     whole 2000
     cp more/data/db/autogen/1/*.tsm "$first"
-    ask "$http" 'SELECT count(v) FROM m' | grep 'incomplete shard.*1.tsm: the file has changed'
+    reply "$http" 'SELECT count(v) FROM m' | grep 'incomplete shard.*1.tsm: the file has changed'
     query 'DELETE FROM m WHERE time < 100s'
     tsm-inspect repair --from saved data
     whole 1900
 }
 
 warns() {
-    ask "$http" 'SELECT count(v) FROM m' | grep 'incomplete shard'
+    reply "$http" 'SELECT count(v) FROM m' | grep 'incomplete shard'
 }
 
 # The first file gets other points, and keeps its size.
@@ -368,7 +369,7 @@ overwrite_alike() {
     printf '\377' | dd of="$first" bs=1 seek=$((at + 33)) conv=notrunc status=none
     start_raftd --scrub-interval 0s
     curl -sf "http://127.0.0.1:$http/write?db=db&precision=s" -d 'm v=1 5000'
-    ask "$http" 'SELECT v FROM m LIMIT 1' | grep 'does not match the list of its keys'
+    reply "$http" 'SELECT v FROM m LIMIT 1' | grep 'does not match the list of its keys'
 }
 
 @test "a daemon warns until a repair beside it has ended" {
@@ -497,38 +498,24 @@ overwrite_alike() {
     whole 3900
 }
 
-# cluster_node DIR PORT OPTION…
-cluster_node() {
-    tsm-raftd -d "$1" --bind "127.0.0.1:$2" --backup-bind none --memory 64M "${@:3}" 2>>"$1.log" 3>&- &
-    pids+=($!)
-    wait_until curl -sf "http://127.0.0.1:$2/ping"
-}
-
-start_proxy() {
-    tsm-proxy -d proxy --bind "127.0.0.1:$port" "$@" 2>>proxy.log 3>&- &
-    pids+=($!)
-    wait_until counts "$port" 2000
-}
-
 counts() {
-    ask "$1" 'SELECT count(v) FROM m' | grep ",$2]]"
+    reply "${ports[$1]}" 'SELECT count(v) FROM m' | grep ",$2]]"
 }
 
 @test "cluster: the warning passes a proxy and another node; the cluster's backup mends it" {
     two_files
-    url=http://127.0.0.1:$http
-    cluster_node data "$http" --map "$url"
-    cluster_node two "$other" --map "$url"
-    ready -d two --groups 2
-    tsm-cluster -H "$url" place db.n 2
-    start_proxy --cluster "$url"
-    tsm-cluster -q -H "$url" backup saved
-    rm "$first"
-    wait_until counts "$http" 1000
-    warned "$port"
-    warned "$other"
-    tsm-inspect repair --from saved data
-    counts "$port" 2000
+    mv data node0
+    take_ports 3
+    start_cluster --memory 64M
+    cluster place db.n 2
+    wait_until counts 2 2000
+    cluster -q backup saved
+    rm "${first/data/node0}"
+    wait_until counts 0 1000
+    warned "${ports[2]}"
+    warned "${ports[1]}"
+    tsm-inspect repair --from saved node0
+    counts 2 2000
 }
 
 @test "changes in a copy by hard links leave the original whole" {
@@ -547,13 +534,13 @@ counts() {
 
 @test "a daemon starts on the original after it has run on a copy by hard links" {
     from=0
+    take_ports 1
     for dir in data copy data; do
         [ $dir = data ] || cp -al data copy
-        cluster_node $dir "$http"
+        launch 0 tsm-raftd -d $dir --backup-bind none --memory 64M
         from=$((from + 1000))
         points $from | tsm-ingest -q -d $dir -b db --precision s
-        kill "${pids[-1]}"
-        wait "${pids[-1]}"
+        stop 0
     done
     whole 2000
 }

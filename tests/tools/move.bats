@@ -8,10 +8,6 @@ load nodes
 
 WEEK=604800
 
-cluster() {
-    tsm-cluster -H "$(at 0)" "$@"
-}
-
 twins() {
     two_groups
     cluster place x.r 2
@@ -49,7 +45,7 @@ same() {
 
 # stored N: how many values of x.m the node has, whether it owns them or not.
 stored() {
-    curl -fsS "$(at "$1")/query?db=x&local=true&q=SELECT+count(v)+FROM+m" |
+    curl -fsS "$(url "$1")/query?db=x&local=true&q=SELECT+count(v)+FROM+m" |
         jq '.results[0].error // .results[0].series[0].values[0][1] // 0'
 }
 
@@ -65,7 +61,8 @@ says() {
 begin() {
     touch stepping
     ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 LD_PRELOAD=$BUILD/torture/pause.so \
-        PAUSE_AT=1 PAUSE_WHILE=stepping tsm-cluster -H "$(at 0)" --timeout 5m "$@" >said 2>&1 3>&- &
+        PAUSE_AT=1 PAUSE_WHILE=stepping \
+        tsm-cluster -H "$(url 0)" --timeout 5m "$@" >said 2>&1 3>&- &
     pids[9]=$!
 }
 
@@ -124,9 +121,9 @@ drop_first_shard() {
     cluster place 'x.m$' 2
     put 204 2 '' 'm$ v=7 1'
     must 2 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 520w'
-    node 3
+    start_node 3
     must 3 'CREATE DATABASE x'
-    must 2 "CREATE SUBSCRIPTION s ON x.autogen DESTINATIONS ALL '$(at 3)'"
+    must 2 "CREATE SUBSCRIPTION s ON x.autogen DESTINATIONS ALL '$(url 3)'"
     run -0 cluster move x.m 1
     [[ $output == *'7 points are copied'* ]]
     arrived
@@ -153,16 +150,12 @@ drop_first_shard() {
 
 @test "evicted files, tombstones and long series move into shards of other bounds" {
     awk 'BEGIN { for (i = 0; i < 9000; i++) for (k = 0; k < 2; k++)
-        print (k ? "m" : "r") " v=" sin(i) " " i "000000000" }' | tsm-ingest -q -d dir0 -b x
-    find dir0 -name '*.tsm' -exec touch -d '3 days ago' {} +
-    tsm-ship -d dir0 --to "file://$PWD/pool" --evict
-    [ -z "$(find dir0 -name '*.tsm')" ]
-    node 0 --map "$(at 0)"
-    node 1 --map "$(at 0)"
-    ready 0 1 --groups 2
+        print (k ? "m" : "r") " v=" sin(i) " " i "000000000" }' | tsm-ingest -q -d node0 -b x
+    find node0 -name '*.tsm' -exec touch -d '3 days ago' {} +
+    tsm-ship -d node0 --to "file://$PWD/pool" --evict
+    [ -z "$(find node0 -name '*.tsm')" ]
+    start_cluster
     cluster place x.other 2
-    serve 2 tsm-proxy --cluster "$(at 0)"
-    ready 2
     cluster -n move x.m 2
     must 2 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 1h'
     must 1 'CREATE DATABASE x'
@@ -180,14 +173,11 @@ drop_first_shard() {
 
 @test "overlapping shards move, unless both have a value for one time" {
     need_release 0.3.0
-    echo {m,r}' v=1 1000000000;' | tr ';' '\n' | "$old/tsm-ingest" -q -d dir0 -b x
-    "$old/tsm-query" -d dir0 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 520w'
+    echo {m,r}' v=1 1000000000;' | tr ';' '\n' | "$old/tsm-ingest" -q -d node0 -b x
+    "$old/tsm-query" -d node0 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 520w'
     printf '%s\n' {m,r}" v=2 ${WEEK}000000000" {m,r}' v=3 '{0,1000000000,2000000000} |
-        "$old/tsm-ingest" -q -d dir0 -b x
-    node 0 --map "$(at 0)"
-    node 1 --map "$(at 0)"
-    serve 2 tsm-proxy --cluster "$(at 0)"
-    ready 0 1 2 --groups 2
+        "$old/tsm-ingest" -q -d node0 -b x
+    start_cluster
     cluster -n move x.m 2
     run -1 cluster move x.m 2
     [[ $output == *'two overlapping shards have a value'* ]]
@@ -344,7 +334,7 @@ drop_first_shard() {
     run -0 cluster move x.m 1
     [[ $output == *'4000 points were there already'* ]]
     stop 0 KILL
-    node 0 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
     ready 0 1 2
     must 2 'SELECT count(v) FROM m'
     arrived
@@ -375,7 +365,7 @@ drop_first_shard() {
     must 2 'DELETE FROM m, r WHERE time < 1w'
     both ' v="text" 1'
     stop 1
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     ends 0
     says 'comparing again'
     ready 0 1 2
@@ -431,13 +421,13 @@ drop_first_shard() {
 @test "a killed first group replays to the same map after a refused place and after a drain" {
     replays() {
         stop 0 KILL
-        node 0 --map "$(at 0)"
+        start_node 0 --map "$(url 0)"
         wait_until holds 0 a 1
     }
     two_groups
     run ! cluster place x.a 3
     put 204 2 '' 'a v=1 1'
-    node 3 --map "$(at 0)"
+    start_node 3 --map "$(url 0)"
     ready 3 0 --groups 3
     cluster -n move x.a 3
     replays
@@ -451,13 +441,13 @@ drop_first_shard() {
 }
 
 @test "points on a missing disk, or in a policy that the cluster lacks, stop a move and a merge" {
-    tsm-query -d dir1 'CREATE DATABASE x WITH NAME old'
-    printf '%s\n' {m,stray}' v=1 1' | tsm-ingest -q -d dir1 -b x
-    node 0 --map "$(at 0)"
+    tsm-query -d node1 'CREATE DATABASE x WITH NAME old'
+    printf '%s\n' {m,stray}' v=1 1' | tsm-ingest -q -d node1 -b x
+    start_node 0 --map "$(url 0)"
     ready 0
     must 0 'CREATE DATABASE x'
     cluster place x.stray 1
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     ready 0 1 --groups 2
     cluster -n move x.m 1
     run -1 cluster move x.m 1
@@ -465,8 +455,8 @@ drop_first_shard() {
     run ! cluster strays merge
     [[ $output == *'policy old, which the cluster lacks'* ]]
     must 0 'CREATE RETENTION POLICY old ON x DURATION INF REPLICATION 1'
-    mv dir1/data/x/old aside
-    ln -s "$PWD/disk" dir1/data/x/old
+    mv node1/data/x/old aside
+    ln -s "$PWD/disk" node1/data/x/old
     run -75 cluster --timeout 1s move x.m 1
     mv aside disk
     cluster move x.m 1
@@ -478,15 +468,15 @@ drop_first_shard() {
     twins
     fill
     stop 1
-    node 1 --map "$(at 0)"
-    mv dir1/data/x/autogen/1 aside
+    start_node 1 --map "$(url 0)"
+    mv node1/data/x/autogen/1 aside
     run -75 cluster --timeout 1s move x.m 1
-    mkdir dir1/data/x/autogen/1
+    mkdir node1/data/x/autogen/1
     run -75 cluster --timeout 1s move x.m 1
     [[ $output == *'autogen/1: files are missing'* ]]
-    touch dir1/data/x/autogen/1/lock # no compaction drops a file without tombstones
+    touch node1/data/x/autogen/1/lock # no compaction drops a file without tombstones
     run -75 cluster --timeout 1s move x.m 1
-    mv aside/* dir1/data/x/autogen/1
+    mv aside/* node1/data/x/autogen/1
     cluster move x.m 1
     arrived
 }
@@ -495,17 +485,17 @@ drop_first_shard() {
     twins
     fill
     stop 1
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     ready 0 1 2
     must 2 "DELETE FROM m, r WHERE host = 'h0'"
     stop 1
-    node 1 --map "$(at 0)"
-    mv dir1/data/x/autogen/1 aside
+    start_node 1 --map "$(url 0)"
+    mv node1/data/x/autogen/1 aside
     ls aside/*.tombstone
-    mkdir dir1/data/x/autogen/1
+    mkdir node1/data/x/autogen/1
     run -75 cluster --timeout 1s move x.m 1
     [[ $output == *'autogen/1: files are missing'* ]]
-    mv aside/*.tsm aside/lock dir1/data/x/autogen/1
+    mv aside/*.tsm aside/lock node1/data/x/autogen/1
     run -75 cluster --timeout 1s move x.m 1
     [[ $output == *'autogen/1: files are missing'* ]]
 }
@@ -515,9 +505,9 @@ drop_first_shard() {
     twins
     fill
     stop 1
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     wait_until must 2 'SELECT count(v) FROM m'
-    files=(dir1/data/x/autogen/1/*.tsm)
+    files=(node1/data/x/autogen/1/*.tsm)
     echo 'm v=1 1' | tsm-ingest -q -d other -b x
     cp "${files[0]}" intact
     cp other/data/x/autogen/1/*.tsm "${files[0]}"
@@ -533,15 +523,15 @@ drop_first_shard() {
     twins
     fill
     cluster place x.gone 2
-    mapfile -t rows < <(awk -v week=$WEEK 'BEGIN {
+    mapfile -t rows < <(awk -v week=$WEEK 'BEGIN { srand(1)
         for (i = 0; i < 6000; i++) print "gone v=" rand() " " 4 * week + i }')
     put 204 2 "" "${rows[@]}"
-    tsm-ship -d dir1 --to "file://$PWD/pool"
-    tsm-compact -d dir1 --cold 0
-    tsm-ship -d dir1 --to "file://$PWD/pool" --evict --older-than 1d
+    tsm-ship -d node1 --to "file://$PWD/pool"
+    tsm-compact -d node1 --cold 0
+    tsm-ship -d node1 --to "file://$PWD/pool" --evict --older-than 1d
     must 2 'DELETE FROM gone'
-    tsm-ship -d dir1 --fetch
-    run -0 tsm-compact -v -d dir1 --cold 0
+    tsm-ship -d node1 --fetch
+    run -0 tsm-compact -v -d node1 --cold 0
     [[ $output == *'drop 1 file'* ]]
     cluster --timeout 5s move x.m 1
     arrived
@@ -551,9 +541,9 @@ drop_first_shard() {
     is_reported() {
         cluster status | grep 'group 2 holds points of 2 measurements'
     }
-    tsm-query -d dir1 'CREATE DATABASE x WITH NAME old; CREATE DATABASE unused'
-    echo 'a v=1 1' | tsm-ingest -q -d dir1 -b x
-    printf 'b v=2 %s\n' 1 "${WEEK}000000000" | tsm-ingest -q -d dir1 -b y
+    tsm-query -d node1 'CREATE DATABASE x WITH NAME old; CREATE DATABASE unused'
+    echo 'a v=1 1' | tsm-ingest -q -d node1 -b x
+    printf 'b v=2 %s\n' 1 "${WEEK}000000000" | tsm-ingest -q -d node1 -b y
     two_groups
     run -1 cluster strays
     [[ $output == *'x.a: '*'policy old, which the cluster lacks'*'y.b: '* ]]
@@ -593,7 +583,7 @@ drop_first_shard() {
     put 204 2 '' 'm v=1 1'
     cluster place x.a 1
     cluster place x.b 1
-    node 3 --map "$(at 0)"
+    start_node 3 --map "$(url 0)"
     chooses_third() {
         cluster -n drain 2 2>&1 | grep 'from group 2 to 3'
     }
@@ -607,13 +597,13 @@ drop_first_shard() {
     two_groups
     cluster place x.a 1
     put 204 2 '' 'a v=1 1' 'm v=2 1'
-    tsm-cluster -d dir1 backup saved
+    tsm-cluster -d node1 backup saved
     begin move x.a 2
     advance_until says 'have moved'
     stop 9 KILL
     stop 1
-    tsm-cluster restore saved dir3
-    node 3 --map "$(at 0)"
+    tsm-cluster restore saved node3
+    start_node 3 --map "$(url 0)"
     ready 0 --groups 3
     cluster forget 2 3
     cluster move x.a 2
@@ -622,7 +612,7 @@ drop_first_shard() {
 }
 
 @test "requests for portions that are malformed are refused" {
-    node 0 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
     local route text
     for route in read change; do
         for text in '' x $'\x01x\x01a\xff\xff' $'\x18\x01\xaa\x02\x01x'; do
@@ -634,28 +624,19 @@ drop_first_shard() {
 
 # Each member has a bad sector in another shard, so the move meets one whichever member it reads.
 @test "a move that is the first to find damage waits for the repair" {
-    local n join=()
-    read -ra ports < <(free_ports 9)
-    (umask 077 && head -c 32 /dev/urandom | base64 >key)
-    node 0 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
     ready 0
-    for n in 1 3 4; do
-        ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 LD_PRELOAD=$BUILD/torture/bad_disk.so \
-            node $n --map "$(at 0)" --cluster-key key --scrub-interval 0s \
-            --raft-address "127.0.0.1:${ports[n + 4]}" "${join[@]}"
-        ready $n
-        join=(--join "127.0.0.1:${ports[5]}")
-    done
-    ready 1 --voters 3
+    ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 LD_PRELOAD=$BUILD/torture/bad_disk.so \
+        members='1 3 4' start_group --map "$(url 0)" --scrub-interval 0s "$FIXED_LEADER"
     ready 0 1 --groups 2
     must 0 'CREATE DATABASE x'
     cluster place x. 2
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    start_proxy 2
     ready 2
     fill
-    curl -fsS -X POST --unix-socket dir1/raftd.sock http://localhost/flush
+    curl -fsS -X POST --unix-socket node1/raftd.sock http://localhost/flush
     for n in 1:1 3:2 4:3; do
-        wait_until chmod +t "dir${n%:*}/data/x/autogen/${n#*:}/000000001-000000001.tsm"
+        wait_until chmod +t "node${n%:*}/data/x/autogen/${n#*:}/000000001-000000001.tsm"
     done
     cluster move x.m 1
     [ "$(stored 0)" = 6000 ]

@@ -5,10 +5,6 @@ bats_require_minimum_version 1.5.0
 
 load nodes
 
-cluster() {
-    tsm-cluster -H "$(at 0)" "$@"
-}
-
 # health N TEXT
 health() {
     gives 200 "$1" health && grep -q "$2" body
@@ -44,11 +40,11 @@ split() {
     put 204 2 '' "$(seq -f 'new%.0f v=1 1' 8)"
     run -3 cluster measurements
     [[ $output == *"no sizes of group 2"* && $output == *"-  x.m"* ]]
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     wait_until cluster status
     wait_until health 2 'ready for queries and writes'
-    wait_until tsm-cluster -H "$(at 2)" status
-    run -1 tsm-cluster -H "$(at 2)" groups
+    wait_until tsm-cluster -H "$(url 2)" status
+    run -1 tsm-cluster -H "$(url 2)" groups
     [[ $output == *"this is a tsm-proxy"* ]]
 }
 
@@ -67,10 +63,10 @@ split() {
     need_release 0.3.0
     split
     stop 2
-    serve 2 "$old/tsm-proxy" --cluster "$(at 0)"
+    PATH=$old:$PATH start_proxy 2
     wait_until put 204 2 consistency=any "$(seq -f 's,host=h%.0f,arch=x v=1 5' 12)"
     stop 2
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    start_proxy 2
     has_all() { must 2 'SELECT count(v) FROM s' && grep -F ',12]' body; }
     wait_until has_all
     put 204 2 '' "$(hosts v=2 6)"
@@ -79,9 +75,9 @@ split() {
 @test "a full disk shows in the status of each group" {
     two_groups
     stop 1
-    node 1 --map "$(at 0)" --reserve 100%
+    start_node 1 --map "$(url 0)" --reserve 100%
     health 1 'no room on the disk'
-    run -3 tsm-cluster -H "$(at 1)" status
+    run -3 tsm-cluster -H "$(url 1)" status
     wait_until health 0 '"group 2 is not ready.*no room'
     wait_until health 2 'group 2 is not ready.*no room'
     run -3 cluster status
@@ -89,7 +85,7 @@ split() {
 }
 
 @test "a group with a database of its own blocks nothing, and the list shows its points" {
-    node 1
+    start_node 1
     must 1 'CREATE DATABASE older'
     db=older put 204 1 '' 'a\ b v=1 1'
     stop 1
@@ -111,19 +107,17 @@ split() {
     done
     listed 'map([.group, .measurement])' >before
     [ "$(jq length before)" = 2007 ]
-    for n in 0 1 2; do
-        stop "$n" KILL
-    done
-    node 0 --map "$(at 0)"
-    node 1 --map "$(at 0)"
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    crash 0 1 2
+    start_node 0 --map "$(url 0)"
+    start_node 1 --map "$(url 0)"
+    start_proxy 2
     wait_until holds 2 /^b/ '1 2 3 4 5 6'
     listed 'map([.group, .measurement])' | cmp - before
 }
 
 @test "a split measurement refuses a conflicting type as one server does" {
     split
-    node 3
+    start_node 3
     must 3 'CREATE DATABASE x'
     put 204 3 '' "$(hosts other=1 1)"
     both() {
@@ -155,7 +149,7 @@ split() {
     split
     local writers=() values=(1 true)
     for i in {1..12}; do
-        curl -sS -o /dev/null -w '%{http_code}\n' "$(at 2)/write?db=x" \
+        curl -sS -o /dev/null -w '%{http_code}\n' "$(url 2)/write?db=x" \
             -d "s,host=h$i v=${values[i % 2]} 1" >"code$i" 3>&- &
         writers+=($!)
     done
@@ -174,10 +168,10 @@ split() {
     for i in {1..12}; do
         put 204 2 '' "s,host=h$i v=1 1" || other=h$i
     done
-    node 1
+    start_node 1
     put 204 1 '' "s,host=$other v=\"x\" 2"
     stop 1
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     wait_until fails 2 'SELECT * FROM s' 'type float in one group and type string in another'
     fails 2 'SELECT count(v) FROM (SELECT v FROM s)' 'field type conflict'
     fails 0 'SELECT count(v) FROM s' 'field type conflict'
@@ -187,11 +181,11 @@ split() {
 
 @test "the list shows a move until it is finished" {
     two_groups
-    put 204 2 '' "$(awk 'BEGIN {for (i = 0; i < 50000; i++) print "m v=" rand(), i}')"
+    put 204 2 '' "$(awk 'BEGIN {srand(1); for (i = 0; i < 50000; i++) print "m v=" rand(), i}')"
     moves() {
         [ "$(listed 'map([.group, .parts, .to])')" = "$1" ]
     }
-    tsm-cluster -H "$(at 0)" move x.m 1 --io-limit 1K 3>&- &
+    tsm-cluster -H "$(url 0)" move x.m 1 --io-limit 1K 3>&- &
     pids[3]=$!
     wait_until moves '[[1,0,1],[2,64,1]]'
     stop 3 KILL
@@ -204,7 +198,8 @@ split() {
     two_groups
     put 204 2 '' $'a\033[5m v=1 1'
     shown() {
-        script -qec "tsm-cluster -H $(at 0) measurements" /dev/null </dev/null | grep -F 'x.a\x1b[5m'
+        script -qec "tsm-cluster -H $(url 0) measurements" /dev/null </dev/null |
+            grep -F 'x.a\x1b[5m'
     }
     wait_until shown
 }
@@ -264,7 +259,7 @@ split() {
     two_groups
     crash 0 1
     wait_until gives 503 2 health
-    run -75 tsm-cluster -H "$(at 2)" status
-    node 1 --map "$(at 0)"
+    run -75 tsm-cluster -H "$(url 2)" status
+    start_node 1 --map "$(url 0)"
     wait_until gives 200 2 health
 }

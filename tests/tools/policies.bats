@@ -34,7 +34,7 @@ corrections_replace() {
 }
 
 @test "a new shard group is cut at its neighbours" {
-    node 0
+    start_node 0
     grow_shards
     shard_days 0 '4-6 6-7 7-11'
     corrections_replace
@@ -42,16 +42,16 @@ corrections_replace() {
 
 @test "a log of level 2 makes its overlapping groups again, and corrections find their shard" {
     need_release 0.3.0
-    PATH=$old:$PATH node 0
+    PATH=$old:$PATH start_node 0
     grow_shards
     stop 0 KILL
-    node 0
+    start_node 0
     shard_days 0 '6-7 4-11'
     corrections_replace
 }
 
 @test "limits hold for HTTP, UDP and INTO, until they are removed" {
-    node 0 --udp-bind "127.0.0.1:${ports[3]}" --udp-database x
+    start_node 0 --udp-bind "127.0.0.1:${ports[3]}" --udp-database x
     must 0 "CREATE DATABASE x; $ALTER $LIMITS"
     has_limits 0
     put 400 0 '' "m v=1 $((now - 7200))" 'm v=9 5' 'm v=2' "m v=3 $((now + 1800))"
@@ -68,12 +68,12 @@ corrections_replace() {
 }
 
 @test "a replay judges each write by the limits of its time" {
-    node 0
+    start_node 0
     must 0 'CREATE DATABASE x WITH FUTURE LIMIT 1h'
     put 400 0 '' 'm v=1 5' "m v=2 $((now + DAY))"
     must 0 "$ALTER FUTURE LIMIT 0s PAST LIMIT 1h"
     stop 0 KILL
-    node 0
+    start_node 0
     holds 0 m 1
 }
 
@@ -81,35 +81,35 @@ corrections_replace() {
     printf '# DDL\nCREATE DATABASE x WITH %s\n# DML\n# CONTEXT-DATABASE:x\n' "$LIMITS" >input
     printf 'm v=1 5\nm v=2 %s000000000\n' "$now" >>input
     for wal in on off; do
-        run ! tsm-ingest -d dir0 --wal $wal input
+        run ! tsm-ingest -d node0 --wal $wal input
         [[ $output == *'PAST LIMIT'* ]]
     done
-    echo 'm v=3 6' | tsm-ingest -d dir0 -b x --ignore-limits
-    node 0
-    echo 'm v=4 7' | tsm-ingest -d dir0 -b x --ignore-limits
+    echo 'm v=3 6' | tsm-ingest -d node0 -b x --ignore-limits
+    start_node 0
+    echo 'm v=4 7' | tsm-ingest -d node0 -b x --ignore-limits
     holds 0 m '3 4 2'
 }
 
 @test "only an administrator passes the limits" {
-    tsm-query -d dir0 "CREATE DATABASE x WITH $LIMITS; CREATE USER w WITH PASSWORD 'w';
+    tsm-query -d node0 "CREATE DATABASE x WITH $LIMITS; CREATE USER w WITH PASSWORD 'w';
         GRANT ALL ON x TO w; CREATE USER a WITH PASSWORD 'a' WITH ALL PRIVILEGES"
-    node 0 --auth
+    start_node 0 --auth
     login=w:w has_limits 0 limits=ignore
     login=a:a has_limits 0
     login=a:a put 204 0 limits=ignore 'm v=1 5'
 }
 
 @test "each kind of restore brings the limits, and the points beyond them" {
-    node 0 --backup-bind "127.0.0.1:${ports[3]}"
+    start_node 0 --backup-bind "127.0.0.1:${ports[3]}"
     must 0 'CREATE DATABASE x'
     put 204 0 '' 'm v=1 5'
     must 0 "$ALTER $LIMITS"
-    tsm-cluster -d dir0 backup saved
-    tsm-cluster restore saved dir1
-    node 1
+    tsm-cluster -d node0 backup saved
+    tsm-cluster restore saved node1
+    start_node 1
     holds 1 m 1
     has_limits 1
-    tsm-cluster -d dir0 restore saved x one
+    tsm-cluster -d node0 restore saved x one
     influxd backup -portable -host "127.0.0.1:${ports[3]}" portable
     influxd restore -portable -host "127.0.0.1:${ports[3]}" -db x -newdb two portable
     for db in one two; do
@@ -123,37 +123,37 @@ corrections_replace() {
     stop 1
     put 204 2 consistency=any 'm v=1 5'
     stop 2
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     ready 1
     must 1 "$ALTER $LIMITS"
     has_limits 1
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    start_proxy 2
     wait_until holds 2 m 1
     must 2 "$ALTER $LIMITS"
     has_limits 2
     has_limits 2 consistency=any
-    tsm-cluster -H "$(at 0)" move x.m 1
+    cluster move x.m 1
     holds 0 m 1
 }
 
 @test "a proxy reads default policy and limits from the columns of 1.12" {
-    node 0 --influxdb-version 1.12
+    start_node 0 --influxdb-version 1.12
     must 0 "CREATE DATABASE x;
         CREATE RETENTION POLICY near ON x DURATION INF REPLICATION 1 $LIMITS DEFAULT"
-    serve 2 tsm-proxy --backend "$(at 0)"
+    launch 2 tsm-proxy -d node2 --backend "$(url 0)"
     wait_until has_limits 2
     stop 0
     has_limits 2 consistency=any
 }
 
 @test "each source of DELETE has its own policy, also at a replay" {
-    tsm-query -d dir0 'CREATE DATABASE x;
+    tsm-query -d node0 'CREATE DATABASE x;
         CREATE RETENTION POLICY long ON x DURATION INF REPLICATION 1'
-    node 0
+    start_node 0
     for rp in autogen long; do
         put 204 0 rp=$rp 'a v=1 1' 'b v=2 2' 'c v=3 3' 'd v=4 4'
     done
-    run -0 tsm-query -d dir0 -b x -f json --dry-run 'DELETE FROM long.a, c'
+    run -0 tsm-query -d node0 -b x -f json --dry-run 'DELETE FROM long.a, c'
     [ "$(jq -c '[.results[0].series[].values[][1]]' <<<"$output")" = '[1,2]' ]
     fails 0 'DELETE FROM d, lnog.d' 'retention policy not found: lnog'
     must 0 'DELETE FROM long.a, autogen./b/, c'
@@ -162,18 +162,16 @@ corrections_replace() {
     must 0 'DROP RETENTION POLICY long ON x;
         CREATE RETENTION POLICY lnog ON x DURATION INF REPLICATION 1'
     stop 0 KILL
-    node 0
+    start_node 0
     holds 0 'autogen././' '1 4'
 }
 
 @test "a group refuses newer statements until its last member is upgraded" {
     need_release 0.3.0
-    (umask 077 && head -c 32 /dev/urandom | base64 >key)
-    local first=(--cluster-key key --raft-address "127.0.0.1:${ports[3]}")
     local small='CREATE CONTINUOUS QUERY c ON x BEGIN
         SELECT sum(v) * 0.00001 INTO s FROM m GROUP BY time(1h) END'
-    PATH=$old:$PATH node 0 "${first[@]}"
-    node 1 --cluster-key key --raft-address "127.0.0.1:${ports[4]}" --join "127.0.0.1:${ports[3]}"
+    PATH=$old:$PATH spawn_member 0
+    spawn_member 1 --join "$(raft 0)"
     ready 1
     must 1 'CREATE DATABASE joined'
     grow_shards
@@ -184,7 +182,7 @@ corrections_replace() {
     fails 1 'DELETE FROM m WHERE v > 0' 'DELETE with a condition on fields needs level 4'
     fails 1 'DROP FIELD v FROM m' 'DROP FIELD needs level 4'
     stop 0
-    node 0 "${first[@]}"
+    spawn_member 0
     ready 1 0 1
     must 1 "$ALTER $LIMITS; $small"
     for n in 0 1; do
@@ -195,9 +193,9 @@ corrections_replace() {
 
 @test "a cluster refuses newer statements until its last group is upgraded" {
     need_release 0.3.0
-    tsm-query -d dir0 "CREATE DATABASE x WITH $LIMITS"
+    tsm-query -d node0 "CREATE DATABASE x WITH $LIMITS"
     two_groups "$old"
-    tsm-cluster -H "$(at 0)" place x.n 1
+    cluster place x.n 1
     put 204 2 '' 'm v=1' 'n v=2'
     fails 2 "$ALTER PAST LIMIT 1m" 'group 2: a write limit needs level 3'
     fails 2 'DELETE FROM autogen././' 'needs level 3'
@@ -206,7 +204,7 @@ corrections_replace() {
     fails 2 'SELECT sum(v) FROM m GROUP BY time(1mo)' upgrade
     holds 2 m,n '1 2'
     stop 1
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     ready 1 2
     must 2 'DELETE FROM autogen././'
     holds 2 m,n ''
@@ -226,7 +224,7 @@ corrections_replace() {
     fails 2 "DELETE FROM m WHERE ss != 'none'" 'ss::tag'
     holds 2 m '1 2'
     stop 1
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     ready 1 2
     must 2 "DELETE FROM m WHERE s != 'none'"
     must 1 "DELETE FROM m WHERE s != 'none'"
@@ -236,8 +234,8 @@ corrections_replace() {
 @test "a string above 1 MiB is rejected only as version 1.12" {
     local most
     most=$(head -c 1048576 /dev/zero | tr '\0' s)
-    node 0
-    node 1 --influxdb-version 1.12
+    start_node 0
+    start_node 1 --influxdb-version 1.12
     must 0 'CREATE DATABASE x'
     must 1 'CREATE DATABASE x'
     put 204 0 '' "m v=2,s=\"s$most\" 2"
@@ -245,7 +243,7 @@ corrections_replace() {
     put 400 1 '' "m v=1,s=\"$most\" 1" "m v=2,s=\"s$most\" 2" 'm v=3 3'
     grep -q 'partial write: .* is too long, 1048577 .* dropped=1' body
     holds 1 m '1 3'
-    run ! tsm-ingest -d dir2 -b x --influxdb-version 1.12 lines
-    node 2
+    run ! tsm-ingest -d node2 -b x --influxdb-version 1.12 lines
+    start_node 2
     holds 2 m '1 3'
 }

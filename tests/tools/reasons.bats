@@ -9,10 +9,10 @@ because() {
 }
 
 @test "a node and its proxy name the reason, whatever the message quotes" {
-    node 0
+    start_node 0
     must 0 'CREATE DATABASE x WITH DURATION 1d'
     put 204 0 '' 'm points\ beyond\ retention\ policy=1'
-    serve 1 tsm-proxy --cluster "$(at 0)"
+    start_proxy 1
     for n in 0 1; do
         because no-database 404 "$n" 'write?db=none' -d 'm v=1'
         because no-policy 500 "$n" 'write?db=x&rp=none' -d 'm v=1'
@@ -23,6 +23,6 @@ because() {
 }
 
 @test "a node without users says that it has no administrator" {
-    node 0 --auth
+    start_node 0 --auth
     because no-admin 403 0 query -d 'q=SHOW DATABASES'
 }

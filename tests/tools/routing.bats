@@ -4,21 +4,15 @@
 bats_require_minimum_version 1.5.0
 load nodes
 
-cluster() {
-    tsm-cluster -H "$(at 0)" "$@"
-}
-
 # Groups 1 and 2 are nodes 0 and 1, with x.a and x.b. x.s is split. 2 is a proxy.
 begin() {
-    node 0 --map "$(at 0)"
-    node 1 --map "$(at 0)"
-    ready 0 1 --groups 2
+    start_cluster
     must 0 'CREATE DATABASE x'
     cluster place x.b 2
     cluster place x.a 1
     cluster place x.s --by h
     must 1 'SHOW DATABASES'
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    ready 2
 }
 
 # The last column of the response.
@@ -37,14 +31,14 @@ own_is() {
 
 # figure N NAME
 figure() {
-    curl -s "$(at "$1")/debug/vars" | jq "[.. | .$2? | numbers] | add"
+    curl -s "$(url "$1")/debug/vars" | jq "[.. | .$2? | numbers] | add"
 }
 
 @test "a proxy sees at once what the only group has stored outside the map" {
-    node 0 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
     ready 0 --groups 1
     must 0 'CREATE DATABASE x'
-    serve 1 tsm-proxy --cluster "$(at 0)"
+    start_proxy 1
     put 204 0 '' 'a v=1 1'
     is 1 'SELECT v FROM a' 1
     put 204 1 consistency=all 'placed v=2 1'
@@ -54,7 +48,7 @@ figure() {
     must 1 'DELETE FROM /gone/'
     is 0 'SELECT v FROM gone' ''
     put 204 0 '' late{1..4}' v=1 1'
-    node 2 --map "$(at 0)"
+    start_node 2 --map "$(url 0)"
     ready 0 2 --groups 2
     put 204 2 '' late{1..3}' v=2 2'
     is 1 'SELECT sum(v) FROM /late/' '3 3 3 1'
@@ -72,7 +66,7 @@ figure() {
     own_is 0 'SELECT v FROM a, b' 2
     own_is 1 'SELECT v FROM a, b' '1 3'
     gives 400 2 'query?db=x&local=true' -d 'q=SELECT v FROM a'
-    tsm-query -d dir0 -b x -f csv 'SELECT sum(v) FROM b' | grep ',4$'
+    tsm-query -d node0 -b x -f csv 'SELECT sum(v) FROM b' | grep ',4$'
     own_is 0 'SELECT v INTO b FROM a' 1
     own_is 1 'SELECT v FROM b' '2 3'
     gives 200 0 'api/v2/delete?bucket=x/autogen' \
@@ -117,10 +111,10 @@ figure() {
 @test "UDP is routed, and a subscriber gets each point once" {
     begin
     stop 0
-    node 0 --map "$(at 0)" --udp-bind "127.0.0.1:${ports[4]}" --udp-database x
-    node 3
+    start_node 0 --map "$(url 0)" --udp-bind "127.0.0.1:${ports[4]}" --udp-database x
+    start_node 3
     must 3 'CREATE DATABASE x'
-    must 1 "CREATE SUBSCRIPTION c ON x.autogen DESTINATIONS ALL '$(at 3)'"
+    must 1 "CREATE SUBSCRIPTION c ON x.autogen DESTINATIONS ALL '$(url 3)'"
     echo 'b v=1 1' >"/dev/udp/127.0.0.1/${ports[4]}"
     wait_until own_is 1 'SELECT v FROM b' 1
     put 204 0 '' 'a v=2 2' 'b v=2 2'
@@ -135,10 +129,10 @@ figure() {
     begin
     put 204 0 '' 'a v=1 1' 'b v=2 1'
     curl -sS -m 120 -Z --parallel-max 100 --parallel-immediate -o 'got#1' \
-        "$(at 0)/query?db=x&q=SELECT+v+FROM+a,b&n=[1-200]"
+        "$(url 0)/query?db=x&q=SELECT+v+FROM+a,b&n=[1-200]"
     [ "$(grep -l ',1]].*,2]]' got* | wc -l)" = 200 ]
     stop 0
-    node 0 --map "$(at 0)" --max-concurrent-queries 1
+    start_node 0 --map "$(url 0)" --max-concurrent-queries 1
     is 0 'SELECT v FROM a, b' '1 2'
 }
 
@@ -146,7 +140,7 @@ figure() {
     begin
     put 204 0 '' 'b v=2 1'
     kill -STOP "${pids[1]}"
-    curl -s -m 120 -o slow "$(at 0)/query?db=x&q=SELECT+v+FROM+b" 3>&- &
+    curl -s -m 120 -o slow "$(url 0)/query?db=x&q=SELECT+v+FROM+b" 3>&- &
     local client=$!
     listed() { must 0 'SHOW QUERIES' && grep -q 'FROM b' body; }
     wait_until listed
@@ -157,10 +151,7 @@ figure() {
 }
 
 @test "a node takes the index of another group" {
-    (umask 077 && echo 0123456789abcdef0123456789abcdef >key)
-    for n in 0 1; do
-        node $n --map "$(at 0)" --cluster-key key --raft-address "127.0.0.1:${ports[n + 4]}"
-    done
+    for n in 0 1; do spawn_member $n --map "$(url 0)"; done
     ready 0 1 --groups 2
     must 0 'CREATE DATABASE x'
     cluster place x.b 2
@@ -194,7 +185,7 @@ figure() {
     cluster place x.late 2 # the proxy's copy of the map lacks it
     put 204 1 '' 'a v=1 1' 'b v=1 1' 'late v=1 1'
     stop 0 KILL
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    start_proxy 2
     misses_first() { gives 200 2 health && grep -q 'group 1' body; }
     wait_until misses_first
     wait_until is 2 'SELECT v FROM late' 1
@@ -218,13 +209,13 @@ figure() {
 }
 
 @test "what a single group has just got stays its own when a second one comes" {
-    node 0 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
     ready 0
     must 0 'CREATE DATABASE x'
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    start_proxy 2
     cluster place x.a 1
     put 204 0 '' m{1..4}' v=1 1'
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     ready 0 1 --groups 2
     cluster place x.b 2
     put 204 1 '' m{1..4}' v=1 2'
@@ -239,8 +230,8 @@ make_strays() {
     foreign=$(values | cut -d' ' -f1)
     stop 0
     printf '%s\n' 'b v=5 1' 'b v=6 2' 'b,v=tag v="a b" 1000000' s,h={1..20}' v=1 1' \
-        "s,h=$foreign,odd=1 w=9i 3" | tsm-ingest -q -d dir0 -b x --precision s
-    node 0 --map "$(at 0)"
+        "s,h=$foreign,odd=1 w=9i 3" | tsm-ingest -q -d node0 -b x --precision s
+    start_node 0 --map "$(url 0)"
 }
 
 @test "a group shows only what the map gives it" {
@@ -258,7 +249,9 @@ make_strays() {
 
 @test "strays are reported, exported, and merged without replacing a value" {
     make_strays
-    reported() { tsm-cluster -H "$(at "$1")" status | grep 'group 1 holds points of 2 measurements'; }
+    reported() {
+        tsm-cluster -H "$(url "$1")" status | grep 'group 1 holds points of 2 measurements'
+    }
     wait_until reported 0
     wait_until reported 1
     cluster strays | grep -x 'group 1 holds 3 values of x.b'
@@ -287,8 +280,9 @@ make_strays() {
     local kept
     kept=$(values)
     stop 0
-    { echo 'b v="text" 2' && seq 20000 | awk '{print "s,h=" $1, "v=0,w=0 1"}'; } | tsm-ingest -q -d dir0 -b x
-    node 0 --map "$(at 0)"
+    { echo 'b v="text" 2' && seq 20000 | awk '{print "s,h=" $1, "v=0,w=0 1"}'; } |
+        tsm-ingest -q -d node0 -b x
+    start_node 0 --map "$(url 0)"
     ready 0 1
     cluster strays
     run ! cluster strays merge
@@ -308,7 +302,7 @@ make_strays() {
     local writers=() sent
     keep_writing() {
         for ((i = 1; i < 3000; i++)); do
-            curl -sS -m 120 -w '%{http_code}\n' "$(at "$1")/write?db=x" -d "a,n=$1 v=1 $i"
+            curl -sS -m 120 -w '%{http_code}\n' "$(url "$1")/write?db=x" -d "a,n=$1 v=1 $i"
             [ ! -e enough ] || break
         done >"sent$1" 2>&1
     }
@@ -334,27 +328,24 @@ make_strays() {
     printf '\x18\x5c\n\x16\b\0\x10\xd0\x0f\x1a\x0f\b\0\x12\b__name__\x1a\1b' >question
     gives 204 0 'api/v1/prom/write?db=x' --data-binary @sample
     own_is 1 'SELECT count(value) FROM b' 1
-    curl -sSf "$(at 0)/api/v1/prom/read?db=x" --data-binary @question | grep -q ABCDEFGA
+    curl -sSf "$(url 0)/api/v1/prom/read?db=x" --data-binary @question | grep -q ABCDEFGA
 }
 
 @test "a member that has missed the second group does not keep points of that group" {
-    (umask 077 && echo 0123456789abcdef0123456789abcdef >key)
-    member() {
-        node "$1" --map "$(at 0)" --cluster-key key --raft-address "127.0.0.1:${ports[$1 + 3]}" "${@:2}"
-    }
-    member 0
+    spawn_member 0 --map "$(url 0)"
     ready 0
     must 0 'CREATE DATABASE x'
     cluster place x.a 1
-    member 2 --join "127.0.0.1:${ports[3]}"
+    spawn_member 2 --map "$(url 0)" --join "$(raft 0)"
     ready 2
     put 204 2 '' 'a v=1 1'
     stop 2
-    node 1 --map "$(at 0)"
+    start_node 1 --map "$(url 0)"
     ready 0 1 --groups 2
     cluster place x.b 2
     kill -STOP "${pids[0]}"
-    member 2
+    spawn_member 2 --map "$(url 0)"
+    wait_until listens 2
     { sleep 1 && kill -CONT "${pids[0]}"; } 3>&- &
     wait_until put 204 2 '' 'b v=2 2'
     wait_until must 1 'SELECT v FROM b'
@@ -364,12 +355,12 @@ make_strays() {
 @test "a node that is stopped routes its last UDP points" {
     begin
     stop 0
-    node 0 --map "$(at 0)" --udp-bind "127.0.0.1:${ports[4]}" --udp-database x
+    start_node 0 --map "$(url 0)" --udp-bind "127.0.0.1:${ports[4]}" --udp-database x
     cat <<<$'a v=1 1\nb v=2 1' >"/dev/udp/127.0.0.1/${ports[4]}"
     was_read() { grep -q ": 0100007F:$(printf %04X "${ports[4]}") .* 07 0*:0* " /proc/net/udp; }
     wait_until was_read
     stop 0
-    node 0 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
     wait_until is 0 'SELECT v FROM a, b' '1 2'
 }
 

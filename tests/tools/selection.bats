@@ -36,13 +36,13 @@ bring_back() {
 
 @test "directories, dense files, loose files and servers take the same selection" {
     mkdir -p empty/data
-    sample | tsm-ingest -q -d dir0 -b x
-    cp -r dir0 dense
-    cp -r dir0/data/x loose
+    sample | tsm-ingest -q -d node0 -b x
+    cp -r node0 dense
+    cp -r node0/data/x loose
     tsm-compact -q -d dense --dense all
-    node 0
+    start_node 0
     ready 0
-    for source in dir0 dense loose "$(at 0)"; do
+    for source in node0 dense loose "$(url 0)"; do
         selects "$source" 2,6p --measurement m
         selects "$source" 1p --measurement 'a b'
         selects "$source" '3,4p;7p' --measurement /^m/ --where "h IN ('a', 'c')"
@@ -60,20 +60,20 @@ bring_back() {
     done
     refuses 2 --measurement --measurement m --measurement mm dense
     refuses 2 --measurement --measurement '/(/' dense
-    refuses 1 'database other' -b other "$(at 0)"
+    refuses 1 'database other' -b other "$(url 0)"
 }
 
 @test "what is not selected is not read, neither from files nor by a server" {
     mkdir -p empty/data
-    sample | tsm-ingest -q -d dir0 -b x
-    seq 20000 | awk '{print "m,h=far w=" rand(), 1600000000 + $1}' |
-        tsm-ingest -q -d dir0 -b x --precision s
+    sample | tsm-ingest -q -d node0 -b x
+    seq 20000 | awk 'BEGIN {srand(1)} {print "m,h=far w=" rand(), 1600000000 + $1}' |
+        tsm-ingest -q -d node0 -b x --precision s
     mkdir cold
-    tsm-ship -q -d dir0 --to "file://$PWD/cold" --evict --older-than 0s
+    tsm-ship -q -d node0 --to "file://$PWD/cold" --evict --older-than 0s
     mv cold gone
-    node 0 --pool-cache 0
+    start_node 0 --pool-cache 0
     ready 0
-    for source in dir0 "$(at 0)"; do
+    for source in node0 "$(url 0)"; do
         run ! tsm-inspect export --pool-cache 0 "$source"
         selects "$source" 7p --pool-cache 0 --measurement mm
         selects "$source" p --pool-cache 0 --where "h != 'far'"
@@ -89,22 +89,22 @@ bring_back() {
 }
 
 @test "a dropped database or policy comes back with its default and its types" {
-    node 0
+    start_node 0
     ready 0
     must 0 'CREATE DATABASE x WITH SHARD DURATION 1h NAME raw'
     put 204 0 '' 'm v=1i 1' 'm v="two" 3601'
-    tsm-ingest -q -d dir0 -b x -p 'a year' <<<'m v=3 1'
-    tsm-cluster -d dir0 backup saved/one
+    tsm-ingest -q -d node0 -b x -p 'a year' <<<'m v=3 1'
+    tsm-cluster -d node0 backup saved/one
     for drop in 'DATABASE x' 'RETENTION POLICY raw ON x' 'RETENTION POLICY "a year" ON x'; do
-        for target in '-d dir0' "-H $(at 0)"; do
+        for target in '-d node0' "-H $(url 0)"; do
             must 0 "DROP $drop"
             bring_back "${target% *}" "${target#* }" saved/one
-            run -4 tsm-inspect diff -e --header dir0 saved/one
+            run -4 tsm-inspect diff -e --header node0 saved/one
             holds 0 'm WHERE time < 2s' 1
         done
     done
-    bring_back -d dir0 saved/one
-    run -2 bring_back -d dir0 saved
+    bring_back -d node0 saved/one
+    run -2 bring_back -d node0 saved
     [[ $output == *'such as saved/one'* ]]
 }
 
@@ -129,26 +129,26 @@ bring_back() {
 
 @test "a cluster gets its points back through a proxy, except expired and corrected ones" {
     two_groups
-    tsm-cluster -H "$(at 0)" place x.a 1
+    cluster place x.a 1
     put 204 2 '' "a v=1 $now" 'm v=2 1' "m v=3 $((now - 1))" "m v=4 $now"
-    tsm-cluster -H "$(at 0)" backup saved
+    cluster backup saved
     run -1 tsm-query -d saved 'SHOW DATABASES'
     [[ $output == *group-N* ]]
     must 2 'DROP DATABASE x'
-    bring_back -H "$(at 2)" saved -b x
+    bring_back -H "$(url 2)" saved -b x
     holds 2 a 1
     holds 2 m '2 3 4'
     must 2 'DELETE FROM /./; ALTER RETENTION POLICY autogen ON x DURATION 30d'
     put 204 2 '' "m v=5 $now"
-    run -2 bring_back -d dir0 saved
-    run -2 tsm-inspect export --measurement m dir1
+    run -2 bring_back -d node0 saved
+    run -2 tsm-inspect export --measurement m node1
     [[ $output == *'give the URL'* ]]
-    [ "$(tsm-inspect export --measurement m "$(at 0)")" = "m v=5 ${now}000000000" ]
-    run -3 bring_back -H "$(at 2)" saved --measurement m
+    [ "$(tsm-inspect export --measurement m "$(url 0)")" = "m v=5 ${now}000000000" ]
+    run -3 bring_back -H "$(url 2)" saved --measurement m
     holds 2 a ''
     holds 2 m '3 5'
     run -4 tsm-inspect diff -e --missing-only --measurement m --where 'time > now() - 30d' \
-        "$(at 2)" saved
+        "$(url 2)" saved
     # A group's points of a measurement that it does not own are strays.
     tsm-ingest -q -d stray -b x <<<'m,stray=1 v=9 1'
     cp -r stray/data/x/autogen/1 saved/group-1/data/x/autogen/99
@@ -158,10 +158,10 @@ bring_back() {
 
 @test "SELECT INTO warns of values that it leaves out, also through a proxy and in the log" {
     two_groups
-    tsm-cluster -H "$(at 0)" place x.a 1
+    cluster place x.a 1
     put 204 2 '' "a v=1.5 $now" "m v=true $now" "n v=1i $now" 'n v="old" 1'
     must 2 'CREATE DATABASE y'
-    serve 3 tsm-proxy --backend "$(at 0)"
+    launch 3 tsm-proxy -d node3 --backend "$(url 0)"
     wait_until holds 3 a 1.5
     for n in 0 2 3; do
         for query in '* INTO y..:MEASUREMENT FROM /^[am]/' 'last(*) INTO y..l FROM a, m' \
@@ -175,7 +175,7 @@ bring_back() {
             run ! grep warning body
         done
     done
-    tsm-query -H "$(at 2)" -b x -f csv 'SELECT v INTO y..s FROM n' 2>said
+    tsm-query -H "$(url 2)" -b x -f csv 'SELECT v INTO y..s FROM n' 2>said
     grep 'left out' said
     gives 200 2 'query?db=x' -H 'Accept: text/csv' -d 'q=SELECT v INTO y..f FROM a, m'
     grep '^result,,0,1' body

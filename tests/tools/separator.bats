@@ -3,7 +3,7 @@
 # shellcheck disable=SC2154
 
 bats_require_minimum_version 1.5.0
-load ../lib/testbed
+load ../lib/servers
 
 bad=('m#!~#x v=1 1' 'm#!~ v=1 1' 'm,a#!~#b=c v=1 1' 'm,a=b#!~#c v=1 1' 'm,z=b#!~,a=c v=1 1')
 cause='must not contain #!~#'
@@ -41,21 +41,21 @@ cause='must not contain #!~#'
 
 @test "stored keys that are cut inside a tag are intact, and can be moved, exported and dropped" {
     enter_test 2
-    launch 0 tsm-raftd -d data0 --backup-bind none --map "$(url 0)"
+    start_node 0 --map "$(url 0)"
     ready 0 --groups 1
     tsm-query -H "$(url 0)" 'CREATE DATABASE d'
     printf '%s v=1,w=2 1\n' 'm,'{a,b,}'#!~#b=c' 'm,a=#!~'{,#c} 'm,a=b,c#!~#=d' >lines
     curl -sf "$(url 0)/write?db=d&limits=spooled" --data-binary @lines
     stop 0
-    tsm-inspect verify -d data0
-    tsm-inspect export -q -d data0 >before
+    tsm-inspect verify -d node0
+    tsm-inspect export -q -d node0 >before
     grep -Fx 'm,a=b c#!~#\=d#!~#v=1 1' before
     tsm-ingest -d copy -b d before
     [ "$(tsm-inspect export -q -d copy | grep -o '#[vw]=' | wc -l)" = 12 ]
-    for n in 0 1; do launch $n tsm-raftd -d data$n --backup-bind none --map "$(url 0)"; done
+    for n in 0 1; do start_node $n --map "$(url 0)"; done
     ready 0 1 --groups 2
     tsm-cluster -H "$(url 0)" move d.m 2
-    tsm-inspect export -q -d data1 -b d | diff before -
+    tsm-inspect export -q -d node1 -b d | diff before -
     tsm-query -H "$(url 0)" -b d 'DROP MEASUREMENT m'
-    for n in 0 1; do [ -z "$(tsm-inspect export -q -d data$n -b d)" ]; done
+    for n in 0 1; do [ -z "$(tsm-inspect export -q -d node$n -b d)" ]; done
 }

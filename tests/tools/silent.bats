@@ -4,33 +4,29 @@
 bats_require_minimum_version 1.5.0
 load nodes
 
-setup() {
-    enter_test 10
-}
-
 # Node 0 is group 1, with x.a. Group 2 has x.b. Number 2 is a proxy.
 fill() {
     ready 0 1 --groups 2
     must 0 'CREATE DATABASE x'
-    tsm-cluster -H "$(at 0)" place x. 1
-    tsm-cluster -H "$(at 0)" place x.b 2
-    serve 2 tsm-proxy --cluster "$(at 0)"
+    cluster place x. 1
+    cluster place x.b 2
+    start_proxy 2
     ready 2
     put 204 2 '' 'a v=1 1' 'b v=2 1'
 }
 
 # begin OPTION…: of node 1, which is all of group 2.
 begin() {
-    node 0 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
     ready 0
-    node 1 --map "$(at 0)" "$@"
+    start_node 1 --map "$(url 0)" "$@"
     fill
 }
 
 # crowd N COUNT: sends so many queries for x.b at once. The responses are in the files got*.
 crowd() {
     curl -sS -m 120 -Z --parallel-max "$2" --parallel-immediate -o 'got#1' \
-        "$(at "$1")/query?db=x&q=SELECT+v+FROM+b&n=[1-$2]" 3>&- &
+        "$(url "$1")/query?db=x&q=SELECT+v+FROM+b&n=[1-$2]" 3>&- &
     pids[9]=$!
 }
 
@@ -39,17 +35,9 @@ has_lines() {
 }
 
 @test "queries, writes, backups and moves go on at another member when one is frozen" {
-    (umask 077 && head -c 32 /dev/urandom | base64 >key)
-    node 0 --map "$(at 0)"
+    start_node 0 --map "$(url 0)"
     ready 0
-    local join=()
-    for n in 1 3 4; do
-        node $n --map "$(at 0)" --cluster-key key --raft-address "127.0.0.1:${ports[n + 4]}" \
-            "${join[@]}"
-        ready $n
-        join=(--join "127.0.0.1:${ports[5]}")
-    done
-    ready 1 --voters 3
+    members='1 3 4' start_group --map "$(url 0)"
     fill
     holds 0 b 2
     kill -STOP "${pids[1]}"
@@ -58,15 +46,15 @@ has_lines() {
     wait "${pids[9]}"
     [ "$(grep -l ',2]]' got* | wc -l)" = 20 ]
     put 204 2 '' 'b v=3 2'
-    timeout 80 tsm-cluster -H "$(at 0)" backup saved
-    timeout 80 tsm-cluster -H "$(at 0)" move x.b 1
+    timeout 80 tsm-cluster -H "$(url 0)" backup saved
+    timeout 80 tsm-cluster -H "$(url 0)" move x.b 1
     db='x&local=true' holds 0 b '2 3'
 }
 
 @test "a slow member that answers pings keeps its queries, and those for other groups pass them" {
     python3 "$BATS_TEST_DIRNAME/gate.py" "${ports[5]}" "${ports[1]}" 3>&- &
     pids[5]=$!
-    begin --url "$(at 5)"
+    begin --url "$(url 5)"
     touch closed
     crowd 2 40 # on a small machine, several times what one client may run at once
     wait_until has_lines held 40
@@ -80,7 +68,7 @@ has_lines() {
 
 @test "a frozen group fails its queries, gets no more until it answers, and stops nothing else" {
     begin
-    tsm-cluster -H "$(at 0)" place x.late 2
+    cluster place x.late 2
     for m in b a; do
         must 0 "CREATE CONTINUOUS QUERY $m ON x BEGIN
             SELECT count(v) AS v INTO counted_$m FROM $m GROUP BY time(1s) END"
@@ -106,19 +94,19 @@ has_lines() {
 }
 
 @test "a tool gives up a frozen server" {
-    node 0
+    start_node 0
     kill -STOP "${pids[0]}"
-    run -75 timeout 80 tsm-query -H "$(at 0)" 'SHOW DATABASES'
+    run -75 timeout 80 tsm-query -H "$(url 0)" 'SHOW DATABASES'
     [[ $output == *"no answer, and none to /ping"* ]]
 }
 
 @test "shipping and reading go on without a frozen store" {
-    for n in 0 1 2; do serve $n tsm-raftd --role store; done
-    awk 'BEGIN {for (i = 1; i <= 12000; i++)
+    for n in 0 1 2; do launch $n tsm-raftd -d node$n --role store; done
+    awk 'BEGIN {srand(1); for (i = 1; i <= 12000; i++)
         printf "m v=%di %d000000000\n", rand() * 1e9, i * 600}' >lines # twelve shards
     tsm-ingest -q -d data -b x lines
     kill -STOP "${pids[0]}"
-    timeout 80 tsm-ship -d data --to "$(at 0),$(at 1),$(at 2)" --evict
+    timeout 80 tsm-ship -d data --to "$(url 0),$(url 1),$(url 2)" --evict
     compgen -G 'data/data/x/*/*/*.tail'
     [ "$(timeout 80 tsm-inspect export data | grep '^m' | sort)" = "$(sort lines)" ]
 }
@@ -130,14 +118,14 @@ follow_name() {
     echo '127.0.0.11 group' >hosts
     ip link set lo up
     mount --bind hosts /etc/hosts
-    tsm-ingest -q -d dir1 -b x <<<'m v=7 1'
-    cp -a dir1 dir2
+    tsm-ingest -q -d node1 -b x <<<'m v=7 1'
+    cp -a node1 node2
     for n in 1 2; do
-        tsm-raftd -d dir$n --bind 127.0.0.1$n:8086 --backup-bind none 2>log$n &
+        tsm-raftd -d node$n --bind 127.0.0.1$n:8086 --backup-bind none 2>log$n &
         pids[n]=$!
         wait_until curl -sf 127.0.0.1$n:8086/health
     done
-    tsm-proxy -d dir0 --bind 127.0.0.1:8086 --cluster group:8086 2>log0 &
+    tsm-proxy -d node0 --bind 127.0.0.1:8086 --cluster group:8086 2>log0 &
     pids[0]=$!
     answers() { curl -sS -m 60 '127.0.0.1:8086/query?db=x&q=SELECT+v+FROM+m' | grep ',7]]'; }
     wait_until answers
@@ -146,7 +134,7 @@ follow_name() {
     answers
     stop 0
 
-    tsm-raftd -d dir1 --bind 127.0.0.11:8086 --backup-bind none 2>log1 &
+    tsm-raftd -d node1 --bind 127.0.0.11:8086 --backup-bind none 2>log1 &
     pids[1]=$!
     wait_until curl -sf 127.0.0.11:8086/health
     kill -STOP "${pids[2]}"
@@ -167,10 +155,10 @@ lose_write() {
     trap end_all EXIT
     pids=()
     ip link set lo up
-    tsm-raftd -d dir0 --bind 127.0.0.1:8086 --backup-bind none 2>log0 &
+    tsm-raftd -d node0 --bind 127.0.0.1:8086 --backup-bind none 2>log0 &
     pids[0]=$!
     wait_until curl -sf 127.0.0.1:8086/query -d 'q=CREATE DATABASE x'
-    tsm-proxy -d dir1 --bind 127.0.0.1:7076 --backend http://127.0.0.1:8086 2>log1 &
+    tsm-proxy -d node1 --bind 127.0.0.1:7076 --backend http://127.0.0.1:8086 2>log1 &
     pids[1]=$!
     wait_until curl -sf '127.0.0.1:7076/write?db=x' -d 'm v=1 1'
     iptables -A INPUT -p tcp --dport 8086 -m length --length 2000: -j DROP
@@ -186,11 +174,11 @@ lose_write() {
 }
 
 @test "the status names a frozen store long before others replace it" {
-    node 0 --store-timeout 1h
-    serve 1 tsm-raftd --role store
+    start_node 0 --store-timeout 1h
+    launch 1 tsm-raftd -d node1 --role store
     ready 0
-    tsm-cluster -H "$(at 0)" store add "$(at 1)"
+    cluster store add "$(url 1)"
     kill -STOP "${pids[1]}"
-    names_store() { tsm-cluster -H "$(at 0)" status | grep "$(at 1).* silent"; }
+    names_store() { cluster status | grep "$(url 1).* silent"; }
     wait_until names_store
 }

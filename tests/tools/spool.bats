@@ -6,20 +6,8 @@ bats_require_minimum_version 1.5.0
 
 load nodes
 
-cluster() {
-    tsm-cluster -H "$(at 0)" "$@"
-}
-
-proxy() {
-    serve 2 tsm-proxy --cluster "$(at 0)" "$@"
-}
-
-second() {
-    node 1 --map "$(at 0)"
-}
-
 metric() {
-    curl -fsS "$(at 2)/metrics" | awk -v name="tsmkit_proxy_$1" '
+    curl -fsS "$(url 2)/metrics" | awk -v name="tsmkit_proxy_$1" '
         index($1, name "{") == 1 { sum += $2 } END { print sum + 0 }'
 }
 
@@ -50,7 +38,7 @@ hold_up() {
 # The proxy does not run meanwhile, and group 2 is down afterwards.
 move_unseen() {
     stop 2 KILL
-    second
+    start_node 1 --map "$(url 0)"
     for name; do
         ready 1 0
         cluster move "x.$name" 1
@@ -62,8 +50,8 @@ move_unseen() {
 @test "a spool is sent after a restart, without any client" {
     spooled
     stop 2 KILL
-    second
-    proxy
+    start_node 1 --map "$(url 0)"
+    start_proxy 2
     wait_until holds 0 m '0 2 3'
     wait_until is_empty
 }
@@ -71,12 +59,12 @@ move_unseen() {
 @test "spooled points follow their measurement while its old group is down, before newer values" {
     spooled
     move_unseen m
-    proxy
+    start_proxy 2
     spool 'm v=4 1'
     wait_until holds 0 m '0 4 3'
-    grep -q '3 points in dir2/group-2 have other groups now' log2
+    grep -q '3 points in node2/group-2 have other groups now' log2
     run ! is_empty
-    second
+    start_node 1 --map "$(url 0)"
     wait_until is_empty
     holds 0 m '0 4 3'
     holds 0 k '0 2'
@@ -87,12 +75,12 @@ move_unseen() {
     hold_up r
     spool 'm v=5 1' 'm v=6 3'
     move_unseen m
-    proxy --drain-limit 1K
+    start_proxy 2 --drain-limit 1K
     wait_until put 204 2 '' 'm v=4 1'
     hold_up s
     spool 'm v=7 4'
     must 2 'DELETE FROM m WHERE time >= 2s'
-    second
+    start_node 1 --map "$(url 0)"
     wait_until is_empty
     holds 0 m '0 4'
 }
@@ -104,17 +92,17 @@ move_unseen() {
     stop 1
     spool m,host={1..40}' v=1 1'
     stop 2
-    second
+    start_node 1 --map "$(url 0)"
     ready 1
     cluster move x.m 1 --parts 32
     stop 1
-    proxy
+    start_proxy 2
     arrived() { # N
         gives 200 "$1" 'query?db=x&local=true' -d 'q=SELECT count(v), sum(v) FROM m' &&
             jq -e '.results[0].series[0].values[0] | .[1] == 2 * .[2] and .[2] < 40' body
     }
     wait_until arrived 0
-    second
+    start_node 1 --map "$(url 0)"
     wait_until arrived 1
 }
 
@@ -126,35 +114,35 @@ move_unseen() {
     must 0 'DROP DATABASE y'
     move_unseen m k
     cluster forget 2
-    proxy
+    start_proxy 2
     wait_until holds 0 m '0 2 3'
     wait_until holds 0 k '0 2'
     wait_until is_empty
-    cat dir2/group-*/rejects.lp | grep -c '^m v=[78] ' | grep -x 2
-    no_segments() { [ -z "$(find dir2/group-2 -name '*.log')" ]; }
+    cat node2/group-*/rejects.lp | grep -c '^m v=[78] ' | grep -x 2
+    no_segments() { [ -z "$(find node2/group-2 -name '*.log')" ]; }
     wait_until no_segments
-    curl -fsS "$(at 2)/health" | grep '"pass"'
+    curl -fsS "$(url 2)/health" | grep '"pass"'
 }
 
 @test "a pass over the spools that fails closes the proxy, and a start ends it with its own map" {
     spooled
     move_unseen m
-    mkdir dir2/group-2/000000001.log.tmp # the points are copied, but not taken out
-    proxy
+    mkdir node2/group-2/000000001.log.tmp # the points are copied, but not taken out
+    start_proxy 2
     wait_until grep -q 'cannot follow their measurements' log2
     put 503 2 consistency=any 'm v=9 1'
     gives 503 2 health
-    [ -s dir2/sorting ]
+    [ -s node2/sorting ]
     stop 2 KILL
-    rmdir dir2/group-2/000000001.log.tmp
-    second
+    rmdir node2/group-2/000000001.log.tmp
+    start_node 1 --map "$(url 0)"
     ready 1
     cluster move x.m 2
-    proxy
+    start_proxy 2
     wait_until put 204 2 '' 'm v=4 2'
     wait_until is_empty
     holds 0 m '0 2 4'
-    [ ! -e dir2/sorting ]
+    [ ! -e node2/sorting ]
 }
 
 @test "a delete waits for the spools that it concerns, or removes nothing" {
@@ -166,10 +154,10 @@ move_unseen() {
     holds 0 other 1
     must 2 'DELETE FROM other'
     stop 2
-    proxy --drain-limit 1K
+    start_proxy 2 --drain-limit 1K
     hold_up r
     spool 'm v=5 5'
-    second
+    start_node 1 --map "$(url 0)"
     retry must 2 'DROP SERIES FROM m'
     is_empty
     holds 0 m ''
@@ -184,7 +172,7 @@ move_unseen() {
     rp=r spool 'm v=5 1' 'm v=6 2'
     must 2 'DROP RETENTION POLICY r ON x'
     kill -STOP "${pids[2]}" # so that the spool is still there when the name is free
-    second
+    start_node 1 --map "$(url 0)"
     retry must 0 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1 DEFAULT'
     kill -CONT "${pids[2]}"
     spool 'm v=7 3'
@@ -192,30 +180,30 @@ move_unseen() {
     holds 0 autogen.m '0 2 3'
     holds 0 r.m 7
     [ "$(metric rejected_total)" = 2 ]
-    grep -q 'refuses points for good, see dir2/group-2/rejects.lp: .*retention policy' log2
-    grep -q '^# CONTEXT-RETENTION-POLICY: r$' dir2/group-2/rejects.lp
+    grep -q 'refuses points for good, see node2/group-2/rejects.lp: .*retention policy' log2
+    grep -q '^# CONTEXT-RETENTION-POLICY: r$' node2/group-2/rejects.lp
     put 500 1 'rp=r&rp_created=1' 'm v=8 4'
 }
 
 @test "a proxy whose spool is refused says so once, and does not count the group as up" {
-    node 0 --auth
-    tsm-query -d dir0 "CREATE USER root WITH PASSWORD 'p' WITH ALL PRIVILEGES"
-    tsm-query -d dir0 'CREATE DATABASE x'
-    TSM_USER=root TSM_PASSWORD=p proxy
+    start_node 0 --auth
+    tsm-query -d node0 "CREATE USER root WITH PASSWORD 'p' WITH ALL PRIVILEGES"
+    tsm-query -d node0 'CREATE DATABASE x'
+    TSM_USER=root TSM_PASSWORD=p start_proxy 2
     put 204 2 '' 'm v=0 0'
     stop 0
     spool 'm v=1 1'
     stop 2
-    node 0 --auth
-    rm -f dir2/credential
-    TSM_USER=root TSM_PASSWORD=wrong proxy
+    start_node 0 --auth
+    rm -f node2/credential
+    TSM_USER=root TSM_PASSWORD=wrong start_proxy 2
     wait_until grep -q 'does not answer' log2
     sleep 2 # several tries
     is_down() { [ "$(metric up)" = 0 ]; }
     wait_until is_down
     [ "$(grep -c 'answers again' log2)" -le 1 ]
     stop 2
-    TSM_USER=root TSM_PASSWORD=p proxy
+    TSM_USER=root TSM_PASSWORD=p start_proxy 2
     login=root:p wait_until holds 0 m '0 1'
 }
 
@@ -227,16 +215,16 @@ move_unseen() {
     put 204 2 '' 'm v=0 0'
     stop 1
     spool 'm v=1i 1'
-    second
-    wait_until grep -q v=1i dir2/group-2/rejects.lp
-    sed s/v=1i/v=1/ dir2/group-2/rejects.lp | tsm-ingest -H "$(at 2)"
+    start_node 1 --map "$(url 0)"
+    wait_until grep -q v=1i node2/group-2/rejects.lp
+    sed s/v=1i/v=1/ node2/group-2/rejects.lp | tsm-ingest -H "$(url 2)"
     wait_until holds 2 m '0 1'
 }
 
 @test "without a map, deletes and drops wait for the spool" {
-    node 0
+    start_node 0
     must 0 'CREATE DATABASE x'
-    proxy --drain-limit 1K
+    start_proxy 2 --drain-limit 1K
     hold_up r
     spool 'm v=1 1'
     must 2 'DROP DATABASE x; CREATE DATABASE x'
@@ -247,18 +235,18 @@ move_unseen() {
 
 @test "a spool from before the map, and one of release 0.3.0, reach the groups" {
     need_release 0.3.0
-    node 0
+    start_node 0
     must 0 'CREATE DATABASE x'
-    PATH=$old:$PATH proxy
+    PATH=$old:$PATH start_proxy 2
     wait_until put 204 2 '' 'm v=0 0'
     stop 0
     spool 'm v=1 1' 'new v=1 1' 'new v=2 2'
     stop 2
-    node 0 --map "$(at 0)"
-    second
+    start_node 0 --map "$(url 0)"
+    start_node 1 --map "$(url 0)"
     ready 0 1 --groups 2
     cluster move x.m 2
-    proxy
+    start_proxy 2
     wait_until put 204 2 '' 'new v=3 1'
     wait_until holds 0 m '0 1'
     holds 0 new '3 2'

@@ -1,8 +1,9 @@
 #!/usr/bin/env bats
 # tests/tools/stores.bats: machines of one's own that keep finished files: tsm-raftd --role store.
-# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; bats sets stderr
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # variables are shared with bats and tests/lib
 bats_require_minimum_version 1.5.0
 load s3/store
+load ../lib/servers
 
 setup() {
     enter_test 12
@@ -149,12 +150,8 @@ figure() {
 
 @test "stores read evicted files for the queries of a proxy, also of a split measurement" {
     for n in 0 1; do start "$n"; done
-    for n in 3 4; do
-        tsm-raftd -d "data$n" --bind "127.0.0.1:${ports[n]}" --backup-bind none --map "$(url 3)" --pool-cache 0 2>"log$n" 3>&- &
-        pids[n]=$!
-    done
-    tsm-proxy -d spool --bind "127.0.0.1:${ports[5]}" --cluster "$(url 3)" 2>log5 3>&- &
-    pids[5]=$!
+    for n in 3 4; do start_node $n --map "$(url 3)" --pool-cache 0; done
+    launch 5 tsm-proxy -d spool --cluster "$(url 3)"
     ready 3 4 5 --groups 2
     curl -sf "$(url 5)/query" -d 'q=CREATE DATABASE db'
     tsm-cluster -H "$(url 3)" place db.m 2
@@ -180,9 +177,9 @@ figure() {
     ask '' "${pushed[@]}" "$fetched" >before
     [ "$(grep -c '"values"' before)" -eq 22 ]
     for n in 3 4; do
-        curl -sf -X POST --unix-socket "data$n/raftd.sock" http://localhost/flush
-        find "data$n" -name '*.tsm' -exec touch -d '3 days ago' {} +
-        tsm-ship -q --to "$(pool 2)/$n" -d "data$n" --evict
+        curl -sf -X POST --unix-socket "node$n/raftd.sock" http://localhost/flush
+        find "node$n" -name '*.tsm' -exec touch -d '3 days ago' {} +
+        tsm-ship -q --to "$(pool 2)/$n" -d "node$n" --evict
     done
     for q in "${pushed[@]}"; do
         scans=$(figure scans) sent=$(figure sent)
@@ -441,48 +438,15 @@ all_there() {
     wait_until grep -q "store $(url 1) is silent: others get its files" daemon.log
 }
 
-# member N [OPTION]…: of a group of three, with the directory nN.
-member() {
-    local n=$1
-    shift
-    tsm-raftd -d "n$n" --bind "127.0.0.1:${ports[n]}" --backup-bind none --raft-address "127.0.0.1:${ports[n + 3]}" \
-        --cluster-key key --flush-interval 500ms "$@" >>"n$n.log" 2>&1 3>&- &
-    pids[n]=$!
-    wait_until curl -sf -o /dev/null "$(url "$n")/ping"
-}
-
 # files_of N: the files that a member has, and the tails of those that it has evicted.
 files_of() {
-    (cd "n$1/data" && find . -name '*.tsm*' | sort)
+    (cd "node$1/data" && find . -name '*.tsm*' | sort)
 }
 
 # all_follow COUNT: whether all members have the same files, and COUNT of them (0, or "some") are evicted.
 all_follow() {
-    local evicted
-    for ((i = 0; i < 30; i++)); do
-        evicted=$(files_of 2 | grep -c 'tail$')
-        if [ "$(files_of 2)" = "$(files_of 3)" ] && [ "$(files_of 2)" = "$(files_of 4)" ] &&
-            [ "$([ "$evicted" = 0 ] && echo 0 || echo some)" = "$1" ]; then
-            return 0
-        fi
-        sleep 0.3
-    done
-    return 1
-}
-
-# ship COUNT OPTION…: beside the leader. When the members elect another one just then, the next run does it.
-ship() {
-    local count=$1
-    shift
-    for _ in 1 2 3; do
-        for n in 2 3 4; do
-            tsm-ship -q -d "n$n" --cluster-key key "$@" || [ $? -eq 75 ]
-        done
-        if all_follow "$count"; then
-            return 0
-        fi
-    done
-    return 1
+    [ "$(files_of 2)" = "$(files_of 3)" ] && [ "$(files_of 2)" = "$(files_of 4)" ] &&
+        [ "$(files_of 2 | grep -q 'tail$' && echo some || echo 0)" = "$1" ]
 }
 
 answers() {
@@ -512,28 +476,29 @@ answers() {
 @test "a group evicts as one: the leader uploads, and all members follow" {
     head -c 32 /dev/urandom | base64 >key
     for n in 0 1; do start "$n" --cluster-key key; done
-    member 2
-    member 3 --join "127.0.0.1:${ports[5]}"
-    member 4 --join "127.0.0.1:${ports[5]}"
-    has_files() { [ "$(find n2/data -name '*.tsm' 2>/dev/null | wc -l)" -ge "$1" ]; }
+    members='2 3 4' start_group --flush-interval 500ms "$FIXED_LEADER"
+    has_files() { [ "$(find node2/data -name '*.tsm' 2>/dev/null | wc -l)" -ge "$1" ]; }
     for field in x y; do # two files for each of three weeks, which are merged then
         awk -v f=$field 'BEGIN {srand(1); for (i = 0; i < 20000; i++)
             printf "m %s=%.16f %d000000000\n", f, rand(), 1600000000 + i * 60}' | tsm-ingest -q -H "$(url 2)" -b db
         wait_until has_files "$([ $field = x ] && echo 3 || echo 6)"
     done
-    tsm-compact -q -d n2 --cold 0
+    tsm-compact -q -d node2 --cold 0
     ready 2 3 4 --voters 3
+    all_applied 2 3 4
     before=$(answers)
-    run -75 tsm-ship -d n3 --to "$(pool 2)" --cluster-key key --evict
+    run -75 tsm-ship -d node3 --to "$(pool 2)" --cluster-key key --evict
     [[ $output == *"leads the group"* ]]
-    ship some --to "$(pool 2)" --evict
+    retry tsm-ship -q -d node2 --cluster-key key --to "$(pool 2)" --evict
+    wait_until all_follow some
     [ "$(answers)" = "$before" ]
-    ship 0 --fetch
+    retry tsm-ship -q -d node2 --cluster-key key --fetch
+    wait_until all_follow 0
     [ "$(answers)" = "$before" ]
 
     # The others go on without a member that is stopped: its files are old.
     crash 2
-    run -75 tsm-ship -d n2 --to "$(pool 2)" --cluster-key key --evict
+    run -75 tsm-ship -d node2 --to "$(pool 2)" --cluster-key key --evict
     [[ $output == *"is stopped"* ]]
 }
 
@@ -543,12 +508,13 @@ answers() {
     for n in 0 1; do start "$n" --cluster-key key; done
     export TSM_JWT_SECRET
     rows 0 10000
-    mv data n2
-    member 2
-    TSM_JWT_SECRET=another member 3 --join "127.0.0.1:${ports[5]}"
-    member 4 --join "127.0.0.1:${ports[5]}"
-    wait_until tsm-cluster -q -d n3 status
-    run -1 tsm-ship -d n2 --to "$(pool 2)" --evict
-    [[ $output == *"member 127.0.0.1:${ports[6]} cannot read the pool"* ]]
-    [ -z "$(find n2 -name '*.tail')" ]
+    mv data node2
+    node_options=(--flush-interval 500ms "$FIXED_LEADER")
+    spawn_member 2
+    TSM_JWT_SECRET=another spawn_member 3 --join "$(raft 2)"
+    spawn_member 4 --join "$(raft 2)"
+    for n in 2 3 4; do ready -d node$n --voters 3; done
+    run -1 tsm-ship -d node2 --to "$(pool 2)" --evict
+    [[ $output == *"member $(raft 3) cannot read the pool"* ]]
+    [ -z "$(find node2 -name '*.tail')" ]
 }

@@ -16,14 +16,14 @@ sink() {
 subscribe() {
     local n urls=
     for n in "${@:2}"; do
-        urls+="${urls:+, }'$(at "$n")'"
+        urls+="${urls:+, }'$(url "$n")'"
     done
     must 0 "CREATE SUBSCRIPTION s ON x.autogen DESTINATIONS $1 $urls"
 }
 
 # alone OPTION…
 alone() {
-    node 0 "$@"
+    start_node 0 "$@"
     must 0 'CREATE DATABASE x'
 }
 
@@ -42,39 +42,12 @@ got() {
 
 # metric N NAME: the values of its series.
 metric() {
-    curl -s "$(at "$1")/metrics" | awk -v name="tsmkit_subscriber_$2{" \
+    curl -s "$(url "$1")/metrics" | awk -v name="tsmkit_subscriber_$2{" \
         'index($0, name) == 1 {print $NF}' | xargs
 }
 
 metric_is() {
     [ "$(metric "$1" "$2")" = "${*:3}" ]
-}
-
-# Members 0, 1 and 2.
-three() {
-    local n
-    read -ra rafts < <(free_ports 3)
-    head -c 32 /dev/urandom | base64 >key
-    for n in 0 1 2; do
-        member $n
-    done
-    ready 0 1 2 --voters 3
-    must 0 'CREATE DATABASE x'
-}
-
-member() {
-    node "$1" --cluster-key key --raft-address "127.0.0.1:${rafts[$1]}" --bootstrap-expect 3 \
-        --join "127.0.0.1:${rafts[0]},127.0.0.1:${rafts[1]},127.0.0.1:${rafts[2]}"
-}
-
-leader() {
-    local n
-    curl -s "$(at 0)/metrics" >metrics
-    for n in 0 1 2; do
-        if grep -q "^tsmkit_member_leader.*:${rafts[n]}\"} 1" metrics; then
-            echo $n
-        fi
-    done
 }
 
 @test "ANY takes turns, and passes over a destination that is dead, refuses or hangs" {
@@ -94,7 +67,7 @@ leader() {
     : >s2
     must 0 'DROP SUBSCRIPTION s ON x.autogen'
     stop 0
-    node 0 --subscriber-timeout 3s
+    start_node 0 --subscriber-timeout 3s
     echo hang >s1.does
     : >s1.requests
     subscribe ANY 1 3 2
@@ -107,7 +80,7 @@ leader() {
     [ "$(wc -l <s1.requests)" = 1 ]
     metric_is 0 up 0 0 1
     metric_is 0 lost_points_total 0
-    grep "subscription to $(at 3): s on x.autogen: .*trying the next destination" log0
+    grep "subscription to $(url 3): s on x.autogen: .*trying the next destination" log0
 }
 
 @test "ANY loses a write that all refuse, and does not repeat a partial write" {
@@ -210,7 +183,8 @@ leader() {
 
 # bats test_tags=quick
 @test "a repeated write is sent once, and a restart sends nothing again" {
-    three
+    start_group "$FIXED_LEADER"
+    must 0 'CREATE DATABASE x'
     sink 3
     subscribe ALL 3
     for first in 0 1 2; do
@@ -220,7 +194,7 @@ leader() {
         wait_until metric_is $first points_total 1
     done
     stop 1 KILL
-    member 1
+    spawn_member 1 "$FIXED_LEADER"
     ready 1
     put 204 1 id=7.2.1 'm v=1 1'
     send 1 3
@@ -228,7 +202,8 @@ leader() {
 }
 
 @test "a write that is committed after its 504 is sent, and its repetition is not" {
-    three
+    start_group "$FIXED_LEADER"
+    must 0 'CREATE DATABASE x'
     sink 3
     subscribe ALL 3
     lead=$(leader) slow=$(((lead + 1) % 3))
@@ -276,14 +251,14 @@ for name in "12":
 }
 
 @test "credentials reach the destination, and no log, error or figure" {
-    node 0 --log-requests --log-queries-after 1ms
+    start_node 0 --log-requests --log-queries-after 1ms
     must 0 'CREATE DATABASE x'
     sink 1
     echo 401 >s1.does
     create='CREATE SUBSCRIPTION s ON x.autogen DESTINATIONS ALL' host=127.0.0.1:${ports[1]}
     for wrong in "'http://me:sesame@127.0.0.1'" "'http://me:a/b sesame@$host'" \
         "\"http://me:sesame@$host\"" "http://me:sesame@$host"; do
-        curl -si -G -X POST "$(at 0)/query" --data-urlencode "q=$create $wrong" | tee -a shown |
+        curl -si -G -X POST "$(url 0)/query" --data-urlencode "q=$create $wrong" | tee -a shown |
             grep '"error"'
     done
     must 0 "$create 'http://me:sesame@$host/in?u=me&p=sesame', 'http://me:a sesame@$host',
@@ -292,7 +267,7 @@ for name in "12":
     send 0 1
     wait_until metric_is 0 up 0 0 0 1
     grep -xF "/in/write?db=x&rp=autogen&precision=ns&u=me&p=sesame Basic bWU6c2VzYW1l" s1.requests
-    curl -s "$(at 0)"/{metrics,debug/vars,'query?q=SHOW+STATS'} >>shown
+    curl -s "$(url 0)"/{metrics,debug/vars,'query?q=SHOW+STATS'} >>shown
     stop 0
     [ "$(grep -c 'subscription to .*REDACTED' log0)" -ge 3 ]
     run ! grep sesame log0 shown
@@ -301,20 +276,20 @@ for name in "12":
 @test "the URLs in options of nodes and proxies are logged without their passwords" {
     host=127.0.0.1:${ports[5]}
     for url in "http://me:sesame@$host" "me:sesame@$host" "http://$host?u=me&p=sesame"; do
-        serve 0 tsm-proxy --backend "$url" --peer "$url"
-        serve 1 tsm-proxy --cluster "$url"
-        node 2 --map "$url"
+        launch 0 tsm-proxy -d node0 --backend "$url" --peer "$url"
+        launch 1 tsm-proxy -d node1 --cluster "$url"
+        start_node 2 --map "$url"
         for n in 0 1 2; do
-            curl -s -m 1 -d '' "$(at $n)/query?q=CREATE+DATABASE+x" >>shown || :
-            curl -s "$(at $n)"/{metrics,health,debug/vars} >>shown
+            curl -s -m 1 -d '' "$(url $n)/query?q=CREATE+DATABASE+x" >>shown || :
+            curl -s "$(url $n)"/{metrics,health,debug/vars} >>shown
             stop $n KILL
         done
-        find dir? >>shown
-        rm -r dir?
+        find node? >>shown
+        rm -r node?
     done
     for url in "ftp://me:sesame@$host" "http://me:a/b sesame@$host" "me:sesame@127.0.0.1:port"; do
         for options in 'tsm-proxy --backend' 'tsm-proxy --cluster' \
-            "tsm-proxy --backend $(at 5) --peer" 'tsm-raftd --backup-bind none --map'; do
+            "tsm-proxy --backend $(url 5) --peer" 'tsm-raftd --backup-bind none --map'; do
             # shellcheck disable=SC2086 # several words
             run ! timeout 10 $options "$url" -d bad --bind "127.0.0.1:${ports[0]}"
             [[ $output = *REDACTED* ]]
@@ -331,9 +306,9 @@ for name in "12":
     alone --subscriptions no
     subscribe ALL 3
     send 0 1
-    [ -z "$(curl -s "$(at 0)/metrics" | sed -n '/^tsmkit_subscriber_.*{/p')" ]
+    [ -z "$(curl -s "$(url 0)/metrics" | sed -n '/^tsmkit_subscriber_.*{/p')" ]
     stop 0
-    node 0
+    start_node 0
     send 0 2
     wait_until got 3 2
 }

@@ -6,25 +6,25 @@ bats_require_minimum_version 1.5.0
 load nodes
 
 stored() {
-    [ "$(tsm-query -d dir0 -b x -f json "SELECT v FROM $1" |
+    [ "$(tsm-query -d node0 -b x -f json "SELECT v FROM $1" |
         jq -r '[.results[0].series[]?.values[][1]] | join(" ")')" = "$2" ]
 }
 
 # start_load: tsm-ingest reads descriptor 5.
 start_load() {
     mkfifo pipe
-    tsm-ingest -q -d dir0 -b x <pipe 2>log0 3>&- &
+    tsm-ingest -q -d node0 -b x <pipe 2>log0 3>&- &
     pids[0]=$!
     exec 5>pipe
 }
 
 @test "a running load takes a new type after a delete in files or in its log" {
-    echo 'filed v=1i 1' | tsm-ingest -q -d dir0 -b x
+    echo 'filed v=1i 1' | tsm-ingest -q -d node0 -b x
     start_load
     printf '%s\n' 'logged v=1i 1' 'kept v=1i 1' >&5
     wait_until stored kept 1
     for name in logged filed; do
-        tsm-query -d dir0 -b x "DROP FIELD v FROM $name"
+        tsm-query -d node0 -b x "DROP FIELD v FROM $name"
         printf '%s\n' 'kept v=2i 2' "$name v=2.5 2" 'kept v=true 3' "$name v=3.5 3" >&5
         wait_until stored "$name" '2.5 3.5'
     done
@@ -39,8 +39,8 @@ start_load() {
     printf '%s\n' 'm v=1i,w=1i 1' 'kept v=1i 1' >&5
     wait_until stored kept 1
     crash 0
-    tsm-query -d dir0 -b x 'DROP FIELD v FROM m'
-    node 0
+    tsm-query -d node0 -b x 'DROP FIELD v FROM m'
+    start_node 0
     put 204 0 '' 'm v=2.5 2'
     put 400 0 '' 'm w=2.5 2'
     holds 0 /./ '1 2.5'
@@ -48,12 +48,12 @@ start_load() {
 
 @test "a type ends with the last of several deletes" {
     for last in 'time = 3' 'v = 3'; do
-        rm -rf dir0
-        printf 'm v=%di %d\n' 1 1 5 5 9 9 | sed '$a kept v=1 1' | tsm-ingest -q -d dir0 -b x
-        echo 'm v=3i 3' | tsm-ingest -q -d dir0 -b x
-        tsm-query -d dir0 -b x 'DELETE FROM m WHERE time = 1; DELETE FROM m WHERE time = 9'
+        rm -rf node0
+        printf 'm v=%di %d\n' 1 1 5 5 9 9 | sed '$a kept v=1 1' | tsm-ingest -q -d node0 -b x
+        echo 'm v=3i 3' | tsm-ingest -q -d node0 -b x
+        tsm-query -d node0 -b x 'DELETE FROM m WHERE time = 1; DELETE FROM m WHERE time = 9'
         stored m '3 5'
-        node 0
+        start_node 0
         must 0 'DELETE FROM m WHERE v = 5'
         put 400 0 '' 'm v=true 2'
         must 0 "DELETE FROM m WHERE $last"
@@ -67,7 +67,7 @@ start_load() {
 # x.s is split. Node N owns the series ${of[N]}.
 split() {
     two_groups "$@"
-    tsm-cluster -H "$(url 0)" place x.s --by host
+    cluster place x.s --by host
     put 204 2 '' "$(seq -f 's,host=h%.0f other=1 1' 12)"
     for n in 0 1; do
         db='x&local=true' must "$n" 'SELECT host, other FROM s'
@@ -76,7 +76,7 @@ split() {
 }
 
 restart() {
-    node "$1" --map "$(url 0)"
+    start_node "$1" --map "$(url 0)"
     ready 0 1 2
 }
 
@@ -102,7 +102,7 @@ restart() {
     crash 1
     put 204 2 consistency=any "${of[1]} v=1 1"
     crash 2
-    serve 2 tsm-proxy --cluster "$(url 0)"
+    start_proxy 2
     put 503 2 consistency=any "${of[0]} v=true 2"
     grep -F 'in the spool for group 2' body
     put 204 2 consistency=any "${of[0]} v=2 2"
@@ -113,7 +113,7 @@ restart() {
 @test "a changed type waits for the spools, and does not enter them" {
     split
     stop 2
-    serve 2 tsm-proxy --cluster "$(url 0)" --drain-limit 1K
+    start_proxy 2 --drain-limit 1K
     ready 2
     # After this point the spool pauses for a second.
     put 204 2 consistency=any "m v=1,s=\"$(printf %01100d 0)\" 1"
@@ -141,7 +141,7 @@ restart() {
     crash 1
     put 503 0 '' "${of[0]} w=true 20000001"
     restart 1
-    tsm-cluster -H "$(url 0)" move x.s 2
+    cluster move x.s 2
     holds 2 s '1 2'
 }
 
@@ -153,7 +153,7 @@ restart() {
     put 400 0 '' "${of[0]} v=1i 1"
     put 204 2 '' "${of[1]} v=true 700000"
     crash 1 0
-    node 0 --map "$(url 0)"
+    start_node 0 --map "$(url 0)"
     put 503 0 '' "${of[0]} v=1i 1"
     put 204 0 '' "${of[0]} v=2.5 2" "${of[0]} v=false 7000000"
 }
@@ -162,10 +162,7 @@ restart() {
     python3 "$BATS_TEST_DIRNAME/s3/relay.py" "${ports[3]}" "${ports[1]}" /cluster/shard-types >relay 3>&- &
     pids[3]=$!
     wait_until test -s relay
-    node() {
-        serve "$1" tsm-raftd --backup-bind none --memory 64M --url "$(url $((3 * $1)))" "${@:2}"
-    }
-    split
+    second_url=$(url 3) split
     touch refuse
     put 503 0 '' "${of[0]} v=1 1"
     put 503 0 '' "${of[0]} v=1 1"
@@ -176,7 +173,8 @@ restart() {
 
 @test "the copies of a move reject no new type for good" {
     split
-    put 204 2 '' "$(awk -v s="${of[1]}" 'BEGIN {for (i = 0; i < 50000; i++) print s, "v=" rand(), i}')"
+    put 204 2 '' "$(awk -v s="${of[1]}" 'BEGIN {srand(1)
+        for (i = 0; i < 50000; i++) print s, "v=" rand(), i}')"
     tsm-cluster -H "$(url 0)" move x.s 1 --io-limit 1K 3>&- &
     pids[3]=$!
     copied() {
@@ -187,7 +185,7 @@ restart() {
     must 2 'DROP FIELD v FROM s'
     put 503 2 '' "${of[0]} v=true 1"
     put 204 2 '' "${of[0]} other=2,new=1 1"
-    tsm-cluster -H "$(url 0)" move x.s 1
+    cluster move x.s 1
     put 204 2 '' "${of[0]} v=true 1"
     holds 2 s true
 }
@@ -196,9 +194,9 @@ restart() {
     split
     put 204 2 '' "${of[0]} v=1i 1"
     stop 0
-    echo "${of[1]} v=1.5 700000" | tsm-ingest -q -d dir0 -b x --precision s
+    echo "${of[1]} v=1.5 700000" | tsm-ingest -q -d node0 -b x --precision s
     restart 0
-    tsm-cluster -H "$(url 0)" strays merge
+    cluster strays merge
     put 400 2 '' "${of[0]} v=1i 700000"
     holds 2 s '1 1.5'
 }
