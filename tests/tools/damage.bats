@@ -82,13 +82,13 @@ skipped() {
     [ "$(grep -c 'f=' <<<"$output")" -eq "$1" ]
 }
 
-@test "every byte of every file that has a seal" {
+@test "changed bytes in every file that has a seal" {
     make_data
     damage bytes data "${shard#data/}"/000000001-000000001.{tsm,tombstone} "${shard#data/}/500000001-000000001.tsm" \
         meta/meta.db
 }
 
-@test "every length of every file that has a seal" {
+@test "cuts in every file that has a seal" {
     make_data
     damage cuts data "${shard#data/}"/000000001-000000001.{tsm,tombstone} meta/meta.db
 }

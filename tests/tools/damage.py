@@ -5,7 +5,8 @@ MODE  bytes  each byte of each FILE (relative to DIRECTORY) with one bit flipped
       cuts   each FILE cut to every length
       alive  bytes and lengths, in a large file not all: whatever the answer, no crash and no hang
 
-After each change (with SANITIZER in the environment: a tenth of them) tsm-query reads everything, and tsm-inspect verifies
+It makes every fifth change, or all with TEST_FULL=1, or every tenth with SANITIZER in the
+environment. After each one tsm-query reads everything, and tsm-inspect verifies
 everything. The answer must be the right one with exit status 0, or the exit status 5 with a message that names the file
 and says where or what; and both tools must agree. Only damage to a section or to the seal may be known to tsm-inspect
 alone: queries do without them. Prints what is wrong; exits 1 when something is. DIRECTORY is
@@ -24,7 +25,7 @@ QUERY = "SELECT * FROM /./; SELECT count(*) FROM /./"
 DATABASE = "db"
 SECONDS = 20  # until a tool hangs
 THREADS = 2
-STEP = 10 if os.environ.get("SANITIZER") else 1  # a process takes ten times as long then
+STEP = 10 if os.environ.get("SANITIZER") else 1 if os.environ.get("TEST_FULL") == "1" else 5
 MOST_FAULTS = 10
 
 

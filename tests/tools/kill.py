@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """tests/tools/kill.py: tsm-ingest killed with -9 at random moments, again and again, in one directory (the working
 directory's data). After each time the directory must verify clean, and all that was acknowledged must be there. Prints
-what is wrong; exits 1 when something is. Environment: BUILD, SEED (default: the time).
+what is wrong; exits 1 when something is. Environment: BUILD, SEED (default: 1).
 """
 
 import os
@@ -11,7 +11,7 @@ import sys
 import time
 
 BUILD = os.environ["BUILD"]
-SEED = int(os.environ.get("SEED", time.time()))
+SEED = int(os.environ.get("SEED", 1))
 ROWS = 4000
 HOSTS = 50
 START = 1500000000

@@ -11,11 +11,11 @@ setup() {
 
 @test "no memory: a program whose allocation fails ends with status 1, and nothing is lost" {
     [ -z "${SANITIZER:-}" ] || skip "a sanitizer has an allocator of its own"
-    python3 "$root/tests/torture/alloc.py" 67 30
+    python3 "$root/tests/torture/alloc.py" 67
 }
 
 @test "kill -9 of a live pipe, compactions and deletes: every answer to a reader is right" {
-    python3 "$root/tests/torture/kill.py" 5
+    python3 "$root/tests/torture/kill.py"
 }
 
 @test "loss of power: the long test itself works" {
@@ -25,7 +25,7 @@ setup() {
 }
 
 @test "random requests: the daemon still answers, within its memory" {
-    SEED=1 python3 "$root/tests/torture/requests.py" 3000
+    python3 "$root/tests/torture/requests.py" 3000
 }
 
 @test "no memory for the buffers of liblz4 is not reported as a damaged file" {

@@ -3,7 +3,7 @@
 (default: every one, no limit of time; each program gets its share of the time). A program then ends with status 1 and says why, or does its work all the same; never by a signal,
 and never with status 0 and something missing. Afterwards the directory is sound and holds what it held before, or what
 the program was to do. Prints what is wrong; exits 1 when something is. Works in a directory of its own, removed at the end.
-Environment: BUILD, ALLOCFAIL (the library to preload).
+Environment: BUILD, ALLOCFAIL (the library to preload), SEED (default: 1).
 """
 
 import gzip
@@ -19,6 +19,7 @@ from testbed import wait_until
 
 BUILD = os.environ["BUILD"]
 PRELOAD = os.environ["ALLOCFAIL"]
+SEED = int(os.environ.get("SEED", 1))
 STEP = int(sys.argv[1]) if len(sys.argv) > 1 else 1
 END = time.monotonic() + float(sys.argv[2]) if len(sys.argv) > 2 else None
 START = 1500000000
@@ -160,7 +161,10 @@ def main():
         with open("count") as f:
             count = int(f.read())
         done = 0
-        for n in random.sample(range(1, count + 1), (count + STEP - 1) // STEP):
+        # Threads make the count vary a little, which must not change the other choices.
+        rng = random.Random("%d %s" % (SEED, name))
+        chosen = range(1 + rng.randrange(min(STEP, count)), count + 1, STEP)
+        for n in sorted(chosen, key=lambda _, rng=rng: rng.random()):
             if end and time.monotonic() > end:
                 break
             if changes:
@@ -182,7 +186,7 @@ def main():
             done += 1
             faults += 1
         print("%-20s %5d of %d allocations failed" % (name, done, count), flush=True)
-    print("%d allocations failed, %d failures" % (faults, failures))
+    print("SEED=%d: %d allocations failed, %d failures" % (SEED, faults, failures))
     return 1 if failures else 0
 
 

@@ -7,7 +7,8 @@ began, or one that was written, or a delete that was begun, later. What one quer
 whoever is killed. Whenever the writer has ended, the directory must verify clean.
 
 Prints what is wrong; exits 1 when something is. Works in a directory of its own, removed at the end unless KEEP is set.
-Environment: BUILD, SEED (default: the time), KEEP.
+Without SECONDS it ends after RUNS writers. The seed fixes the draws, but not the timing.
+Environment: RUNS (default: 20), BUILD, SEED (default: 1), KEEP.
 """
 
 import os
@@ -21,8 +22,9 @@ import threading
 import time
 
 BUILD = os.environ["BUILD"]
-SEED = int(os.environ.get("SEED", time.time()))
-SECONDS = float(sys.argv[1]) if len(sys.argv) > 1 else 60
+SEED = int(os.environ.get("SEED", 1))
+SECONDS = float(sys.argv[1]) if len(sys.argv) > 1 else None
+RUNS = int(os.environ.get("RUNS", 20))
 HOSTS, TIMES = 6, 500
 FIELDS = {"v": lambda n: "%di" % n, "f": lambda n: "%d.5" % n, "s": lambda n: '"text %d"' % n}
 START, STEP = 1577836800, 3600  # three shards of a week
@@ -209,7 +211,9 @@ class World:
             pass
 
     def writer(self, rng):
-        while not self.stop.is_set():
+        runs = 0
+        while not self.stop.is_set() and (SECONDS or runs < RUNS):
+            runs += 1
             process = self.start("tsm-ingest", "-q", "-d", "data", "-b", DATABASE, "--precision", "s", "--memory",
                                  "32M", "--wal", "on", "--sync", rng.choice(["always", "100ms"]), "--flush-interval",
                                  rng.choice(["100ms", "1s", "10s"]), "-", stdin=subprocess.PIPE, bufsize=0)
@@ -297,7 +301,7 @@ class World:
                    for work in (self.writer, self.reader, self.compactor, self.deleter)]
         for thread in threads:
             thread.start()
-        self.stop.wait(SECONDS)
+        threads[0].join(SECONDS)
         self.stop.set()
         for thread in threads:
             thread.join(100)

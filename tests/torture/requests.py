@@ -2,7 +2,7 @@
 """tests/torture/requests.py [COUNT]: so many random requests (tests/fuzz/grammar.c) to a tsm-raftd with little memory.
 
 After them it still takes points and answers, over TCP and over its Unix socket. Prints the answers by status, and the largest
-resident memory of the daemon beside its limits. Exits 1 when something is wrong. Environment: BUILD, SEED (default: the time).
+resident memory of the daemon beside its limits. Exits 1 when something is wrong. Environment: BUILD, SEED (default: 1).
 """
 
 import os
@@ -10,7 +10,6 @@ import re
 import subprocess
 import sys
 import tempfile
-import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "interop"))
@@ -19,7 +18,7 @@ from harness import BUILD  # noqa: E402
 from raftd import Raftd  # noqa: E402
 
 COUNT = int(sys.argv[1]) if len(sys.argv) > 1 else 1000000
-SEED = int(os.environ.get("SEED", time.time()))
+SEED = int(os.environ.get("SEED", 1))
 OPTIONS = ["--auth", "--memory", "64M", "--query-memory", "16M", "--query-timeout", "2s", "--max-body-size", "1M",
            "--reserve", "1M", "--flush-interval", "2s", "--continuous-interval", "1s", "--retention-interval", "1s"]
 # The requests have times of all centuries: with shards of a week the run would mostly make shards.
@@ -50,6 +49,7 @@ def still_answers(server):
 
 
 def main():
+    print("SEED=%d" % SEED, flush=True)
     with tempfile.TemporaryDirectory(prefix="tsmkit-") as top:
         directory = os.path.join(top, "data")
         with Raftd(directory) as setup:  # hashing a password may take longer than a query may
@@ -59,7 +59,7 @@ def main():
         server.user = ("root", "root")
         client = subprocess.run([os.path.join(BUILD, "torture", "requests"), str(server.port),
                                  os.path.join(directory, "raftd.sock"), str(COUNT), str(SEED)], check=False)
-        wrong = ["seed %d: the client has status %d" % (SEED, client.returncode)] if client.returncode else []
+        wrong = ["the client has status %d" % client.returncode] if client.returncode else []
         if server.process.poll() is None:
             print("%d requests; largest resident memory %d MB; --memory 64M, --query-memory 16M" % (COUNT, largest_memory(server)))
             wrong += still_answers(server)
