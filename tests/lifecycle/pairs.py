@@ -38,18 +38,17 @@ def covered(effects):
     }
 
 
-def draw(world, rng, names, uncovered, effects, length, first=None):
-    """Yields the steps of a run. The caller appends to `effects` after each."""
-    goal = None
-    in_vain = Counter()
+def draw(world, rng, names, uncovered, effects, length, first):
+    """Yields `length` steps, or more to reach all of `first`. The caller appends to `effects`."""
+    goal, first, in_vain = None, list(first), Counter()
     upgrade_at = min(rng.randint(3, 8), length // 3)
-    for number in range(length):
+    while len(effects) < length or first:
         allowed = {name for name in names if OPERATIONS[name].allowed(world)}
         wanted = {pair for pair in uncovered - covered(effects) if pair[1] in allowed}
-        if world.outdated and number >= upgrade_at:
+        if world.outdated and (first[0] not in allowed if first else len(effects) >= upgrade_at):
             goal = "upgrade"
-        elif not goal and first in allowed:
-            goal, first = first, None
+        elif first:
+            goal = first[0]
         elif not goal:
             harmful = {name for name in allowed if OPERATIONS[name].harmful}
             if harmful:  # they take turns with the others, unsteered: pairs far outnumber runs
@@ -62,25 +61,10 @@ def draw(world, rng, names, uncovered, effects, length, first=None):
         yield step.name, rng.randrange(1000)
         if not effects[-1]:
             in_vain[goal] += 1
+        if goal in first[:1] and (effects[-1] == goal or in_vain[goal] > 2):
+            del first[0]
         if step.name == goal or not effects[-1]:
             goal = None
-
-
-def deal(rng, names, scenes):
-    """Returns for each scene its share of the operations."""
-    shares = [[] for _ in scenes]
-    for name in rng.sample(sorted(names), len(names)):
-        fitting = (shares[n] for n, scene in enumerate(scenes) if OPERATIONS[name].fits(scene))
-        min(fitting, key=len).append(name)
-    return shares
-
-
-def tour(world, rng, names):
-    """Yields these operations as steps, each after those that it needs."""
-    for name in names:
-        if provider := OPERATIONS[name].lacks(world):
-            yield from tour(world, rng, [provider.name])
-        yield name, rng.randrange(1000)
 
 
 def best(rng, names, wanted, recent, in_vain):

@@ -15,6 +15,7 @@ from sites import SITES, is_guarded
 
 # Where a run takes place. Its release is "last" if it begins with the programs of that one.
 Scene = namedtuple("Scene", "site pool release")
+SCENES = [Scene(s, p, r) for s in SITES | CLUSTERS for p in POOLS for r in ("present", "last")]
 # A precondition, and the operation that establishes it.
 Need = namedtuple("Need", "holds provider")
 
@@ -44,7 +45,7 @@ class Operation:
     cluster: bool = False  # it also runs on clusters
     disks: bool = False  # it is drawn only with --disks
     networks: bool = False  # it is drawn only with --networks
-    dealt: bool = True  # --each-once has time for it
+    racy: bool = False  # timing decides whether it has its effect, or what it leaves
 
     @property
     def name(self):

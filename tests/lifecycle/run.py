@@ -1,4 +1,4 @@
-"""The lifecycle test: real programs under drawn operations and mistakes, against a model.
+"""The lifecycle test: real programs under operations and mistakes, against a model.
 
 Prints TAP, with a result for each run. docs/design/tests.md describes the design.
 """
@@ -19,6 +19,7 @@ import s3
 import script
 from cluster import CLUSTERS
 from machine import Machine
+from model import Difference
 from pools import POOLS
 from registry import OPERATIONS, REPLICATED, Scene
 from remote_pools import REMOTE_POOLS
@@ -26,8 +27,13 @@ from sites import SITES
 from world import Setup, knows_grace
 
 BUILD = Path(os.environ.get("BUILD", Path(__file__).parents[2] / "build")).resolve()
+SCRIPTS = Path(os.path.relpath(Path(__file__).parent / "scripts"))
 # A run is steered by the runs at least so far before it, so --jobs does not change the draw.
 LAG = 16
+
+
+def names_in(scripts):
+    return {name for _, steps in scripts for name, _ in steps}
 
 
 def arguments():
@@ -40,31 +46,36 @@ def arguments():
     add("--steps", type=int, help="of each run (default 24; --clusters, --disks: 8; --networks: 5)")
     add("--seed", type=int, default=1)
     add("--jobs", type=int, default=min(LAG, 3 * os.cpu_count()), help="runs at a time")
-    add("--sites", nargs="+", choices=SITES | CLUSTERS, default=list(SITES))
+    add("--sites", nargs="+", choices=SITES | CLUSTERS)
     add("--clusters", action="store_true", help="the sites of several groups")
     add("--disks", action="store_true", help="damage a disk in every other operation")
     add("--networks", action="store_true", help="clusters in which machines go silent")
     add("--pools", nargs="+", choices=POOLS, default=list(POOLS))
     add("--without", nargs="+", choices=OPERATIONS, default=[], metavar="OPERATION")
-    add("--first", choices=OPERATIONS, metavar="OPERATION", help="as early as possible in each run")
+    add("--first", nargs="+", choices=OPERATIONS, default=[], metavar="OPERATION", help="in order")
     add("--shrink", type=int, default=60, metavar="SECONDS", help="for each kind of failure")
     add("--all-pairs", action="store_true", help="fail if a possible pair is not covered")
-    add("--each-once", action="store_true", help="deal the operations to a run for each scene")
+    add("--print-scripts", action="store_true", help="also those of the runs that pass")
     add("--replay", metavar="SCRIPT", help="play and shrink this script, and print its commands")
+    add("--scripts", type=Path, metavar="FILE", help="play these, without drawing or shrinking")
+    add("--check-scripts", action="store_true", help="fail unless scripts/ has each operation")
     args = parser.parse_args()
+    args.given = [script.read(args.replay)] if args.replay else []
+    args.given += script.read_file(args.scripts) if args.scripts else []
+    named = [OPERATIONS[name] for name in (*args.first, *names_in(args.given))]
+    args.disks |= any(op.disks for op in named)
+    args.networks |= any(op.networks for op in named)
     if args.networks and args.disks:
         parser.error("--networks and --disks exclude each other")
     args.steps = args.steps or (5 if args.networks else 8 if args.clusters or args.disks else 24)
-    if args.replay:
-        scene, steps = script.read(args.replay)
-        args.pools = [scene.pool]
-        args.disks = any(OPERATIONS[name].disks for name, _ in steps)
-        args.networks |= any(OPERATIONS[name].networks for name, _ in steps)
+    if args.given:
+        args.pools = list({scene.pool for scene, _ in args.given})
+        args.no_upgrades = all(scene.release == "present" for scene, _ in args.given)
     elif args.networks:
-        args.clusters, args.sites = True, list(REPLICATED)
+        args.clusters, args.sites = True, args.sites or REPLICATED
         args.pools = [pool for pool in args.pools if pool in REMOTE_POOLS] or args.pools
     elif args.clusters:
-        args.sites, args.pools = list(REPLICATED if args.disks else CLUSTERS), ["folder"]
+        args.sites, args.pools = args.sites or (REPLICATED if args.disks else CLUSTERS), ["folder"]
     return args
 
 
@@ -79,6 +90,13 @@ class Tap:
     def comment(self, *lines):
         for line in lines:
             print("#", line, flush=True)
+
+    def outcome(self, run, prefix=""):
+        self.result(not run.failure, f"{prefix}{' '.join(run.scene)} {run.failure}".strip())
+        if run.failure:
+            self.comment(f"--replay '{run.script()}'", *run.log[run.last_lines :])
+        elif idle := [s for s, effect in zip(run.steps, run.effects, strict=True) if not effect]:
+            self.comment("without effect: " + " ".join(f"{name}:{seed}" for name, seed in idle))
 
 
 def prepare(args, machine, tap):
@@ -109,18 +127,6 @@ def drawn_run(setup, scene, seed, names, uncovered, length, first):
     return script.play(setup, scene, steps)
 
 
-def dealt_run(setup, scene, seed, names):
-    return script.play(setup, scene, lambda world, _: pairs.tour(world, random.Random(seed), names))
-
-
-def each_once(args, setup, workers, scenes, uncovered):
-    shares = pairs.deal(random.Random(args.seed), {first for first, _ in uncovered}, scenes)
-    runs = zip(scenes, shares, strict=True)
-    for task in [workers.submit(dealt_run, setup, scene, args.seed, n) for scene, n in runs]:
-        uncovered -= pairs.covered(task.result().effects)
-        yield task.result()
-
-
 def outcomes(args, setup, workers, scenes, uncovered):
     """Yields the runs in order, and removes what they cover from `uncovered`."""
     names = {first for first, _ in uncovered}
@@ -134,6 +140,8 @@ def outcomes(args, setup, workers, scenes, uncovered):
         if number < args.runs:
             # Pairs of an operation that keeps failing stay uncovered, and would attract all runs.
             wanted = {pair for pair in uncovered if all(failures[name] < 4 for name in pair)}
+            if args.runs <= LAG:  # steering would give all of so few runs to the rare operations
+                wanted = set()
             run = scenes[number % len(scenes)], f"{args.seed}/{number}", names, wanted
             running.append(workers.submit(drawn_run, setup, *run, args.steps, args.first))
 
@@ -153,55 +161,87 @@ def report(tap, done, reasons, uncovered):
 
 def explore(args, setup, tap):
     releases = ("present", "last", "present") if setup.last else ("present",)
-    if args.each_once and args.disks:  # it deals no upgrade
-        releases = ("present",) * (1 if args.clusters else 3)
-    scenes = [Scene(s, p, r) for r in releases for p in args.pools for s in args.sites]
+    scenes = [Scene(s, p, r) for r in releases for p in args.pools for s in args.sites or SITES]
     scenes = [s for s in scenes if s.site in SITES or s.release == "present"]
+    scenes = [s for s in scenes if all(OPERATIONS[name].fits(s) for name in args.first)]
+    if not scenes:
+        sys.exit("no scene fits these options; an operation of clusters needs --clusters")
+    random.Random(args.seed).shuffle(scenes)
     usable = [op for op in OPERATIONS.values() if knows_grace(setup.programs) or not op.modern]
     usable = [op for op in usable if any(map(op.fits, scenes))]
-    if args.each_once or not args.disks:
-        usable = [op for op in usable if op.disks == args.disks]
-    if args.each_once or not args.networks:
-        usable = [op for op in usable if op.networks == args.networks]
-    usable = [op for op in usable if op.dealt or not args.each_once]
+    usable = [op for op in usable if op.disks <= args.disks and op.networks <= args.networks]
     reasons = pairs.classify([op for op in usable if op.name not in args.without], scenes)
     if args.disks or args.networks:
         reasons = {p: why for p, why in reasons.items() if any(OPERATIONS[n].harmful for n in p)}
     uncovered = {pair for pair, reason in reasons.items() if not reason}
     done, shrinking = [], {}
     with ProcessPoolExecutor(args.jobs) as workers:
-        runs = each_once if args.each_once else outcomes
-        for outcome in runs(args, setup, workers, scenes, uncovered):
+        for outcome in outcomes(args, setup, workers, scenes, uncovered):
             done.append(outcome)
-            tap.result(not outcome.failure, f"{' '.join(outcome.scene)} {outcome.failure}".strip())
-            if outcome.failure:
-                tap.comment(f"--replay '{outcome.script()}'", *outcome.log[outcome.last_lines :])
+            tap.outcome(outcome)
+            if args.print_scripts:
+                print(*outcome.lines(), sep="\n")
             if outcome.failure and args.shrink and outcome.failure not in shrinking:
                 task = workers.submit(script.shrink, setup, outcome, args.shrink)
                 shrinking[outcome.failure] = task
         for short in (task.result() for task in shrinking.values()):
-            tap.result(False, f"shrunk: {short.failure}")
-            tap.comment(f"--replay '{short.script()}'", *short.log[short.last_lines :])
-    report(tap, done, reasons, uncovered)
+            tap.outcome(short, "shrunk: ")
+            file = SCRIPTS / ("network-failures.txt" if args.networks else "failures.txt")
+            tap.comment(f"With the fix, add this script to {file}:", *short.lines())
+    if args.runs > LAG or args.all_pairs:
+        report(tap, done, reasons, uncovered)
     if args.all_pairs:
         tap.result(not uncovered, "all possible pairs are covered")
 
 
+def replay_all(args, setup, tap):
+    """prepare() has reported as skipped what this machine lacks."""
+    given = [(s, steps) for s, steps in args.given if s.pool in args.pools]
+    given = [(s, steps) for s, steps in given if setup.last or s.release == "present"]
+    idle = set().union(*itertools.starmap(script.due_effects, given))
+    with ProcessPoolExecutor(args.jobs) as workers:
+        for task in [workers.submit(script.replay, setup, *one) for one in given]:
+            tap.outcome(task.result())
+            idle -= set(task.result().effects)
+    if given == args.given and not tap.failed:
+        tap.result(not idle, "each operation has had its effect")
+        tap.comment(*(f"{name} has had none. {advice(name)}" for name in sorted(idle)))
+
+
+def advice(name):
+    clusters = " --clusters" * SITES.keys().isdisjoint(OPERATIONS[name].sites)
+    options = f"--first {name}{clusters} --runs 3 --steps 3 --print-scripts"
+    return f"Add a script to a file in {SCRIPTS}, from: python3 {sys.argv[0]} {options}"
+
+
+def check_scripts():
+    """Returns a text with the complaints, or None."""
+    missing = set(OPERATIONS)
+    for path in sorted(SCRIPTS.glob("*.txt")):
+        try:
+            missing -= names_in(script.read_file(path))
+        except Difference as error:
+            return f"{path}: {error}. Correct the script, or draw another with --print-scripts."
+    return "\n".join(f"{name} is in no script. {advice(name)}" for name in sorted(missing)) or None
+
+
 def main():
     args, tap = arguments(), Tap()
+    if args.check_scripts:
+        return check_scripts()
     if args.networks and not network.become_root():
         print("ok 1 - networks # SKIP user namespaces are not allowed\n1..1")
         return False
     with Machine() as machine:
+        setup = prepare(args, machine, tap)
         if args.replay:
-            setup = prepare(args, machine, tap)
-            outcome = script.replay(setup, *script.read(args.replay))
+            outcome = script.replay(setup, *args.given[0])
             if outcome.failure:
                 outcome = script.shrink(setup, outcome, args.shrink)
             tap.comment(*outcome.log, f"--replay '{outcome.script()}'")
             tap.result(not outcome.failure, outcome.failure or args.replay)
         else:
-            explore(args, prepare(args, machine, tap), tap)
+            (replay_all if args.scripts else explore)(args, setup, tap)
     print(f"1..{tap.count}")
     return tap.failed > 0
 

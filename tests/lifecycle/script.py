@@ -1,9 +1,12 @@
 """Plays a run, and shrinks one that fails.
 
 A script is a scene and steps, each with its own seed: `daemon bucket present write:3 evict:41`.
+In a file, a script may go on in indented lines, and `#` begins a comment.
 """
 
 import random
+import re
+import textwrap
 import time
 import traceback
 from collections import Counter
@@ -15,7 +18,7 @@ from cluster import CLUSTERS
 from machine import Machine
 from model import Difference, expect
 from operations import data, ending
-from registry import OPERATIONS, Scene
+from registry import OPERATIONS, SCENES, Scene
 from world import World
 
 
@@ -32,19 +35,33 @@ class Outcome:
     def script(self):
         return " ".join([*self.scene, *(f"{name}:{seed}" for name, seed in self.steps)])
 
+    def lines(self):
+        return textwrap.wrap(self.script(), 100, subsequent_indent="    ")
+
 
 def read(text):
     words = text.split()
-    return Scene(*words[:3]), [
-        (name, int(seed)) for name, seed in (w.split(":") for w in words[3:])
-    ]
+    scene, steps = tuple(words[:3]), [word.partition(":")[::2] for word in words[3:]]
+    expect(scene in SCENES, "an unknown scene", " ".join(scene))
+    scene = Scene(*scene)
+    for name, seed in steps:
+        expect(name in OPERATIONS, "an unknown operation", name)
+        expect(seed.isdigit(), "a step without a seed", name)
+        expect(OPERATIONS[name].fits(scene), f"{name} does not fit the scene", " ".join(scene))
+    return scene, [(name, int(seed)) for name, seed in steps]
+
+
+def read_file(path):
+    texts = re.split(r"\n(?=\S)", re.sub("#.*", "", path.read_text()))
+    return [read(text) for text in texts if text.strip()]
 
 
 def step(world, name, seed):
-    """Returns whether the step had its effect. Shrinking may have taken what the step needs."""
+    """Returns whether the step had its effect."""
     op, rng = OPERATIONS[name], random.Random(f"{name}{seed}")
-    if not op.allowed(world) or op.lacks(world):
-        return False
+    expect(op.allowed(world), "the step is not allowed here")
+    if provider := op.lacks(world):
+        raise Difference(f"the step needs {provider.name} first")
     if world.scene.site in CLUSTERS:
         world.site.rng = random.Random(seed)
         effect = op.run(world, rng)
@@ -98,7 +115,29 @@ def play(setup, scene, steps):
 
 
 def replay(setup, scene, steps):
-    return play(setup, scene, lambda *_: steps)
+    """Skips no step. Where timing may have taken what a step needs, its providers come first."""
+
+    def provided(world, _effects):
+        exact = scene.site == "directory"
+        for name, seed in steps:
+            for turn in range(0 if exact else 4):
+                if provider := OPERATIONS[name].lacks(world):
+                    yield (provider.lacks(world) or provider).name, seed + turn
+            yield name, seed
+            exact &= not OPERATIONS[name].racy
+
+    return play(setup, scene, provided)
+
+
+def due_effects(scene, steps):
+    """Returns the operations that must have an effect. Only a lone command pauses repeatably."""
+    racy = [name for name, _ in steps if OPERATIONS[name].racy]
+    repeatable = racy[:1] if scene[:2] == ("directory", "folder") else []
+    return {name for name, _ in steps if name not in racy or name in repeatable}
+
+
+def possible(world, steps):
+    return (s for s in steps if (op := OPERATIONS[s[0]]).allowed(world) and not op.lacks(world))
 
 
 def shrink(setup, outcome, seconds):
@@ -109,7 +148,7 @@ def shrink(setup, outcome, seconds):
         nonlocal outcome
         if time.monotonic() > deadline or (scene, steps) == (outcome.scene, outcome.steps):
             return False
-        other = replay(setup, scene, steps)
+        other = play(setup, scene, lambda world, _: possible(world, steps))
         if other.failure == outcome.failure:
             outcome = other
         return outcome is other

@@ -129,7 +129,7 @@ class Client:
             self.task.result()
 
 
-def roll(w, order, clients):
+def roll(w, order, clients, seed):
     w.site.order("place", f"{LIVE}.fixed", "--by", "host")
     w.site.write(LIVE, "", "".join(f"fixed,host=h{n} n={n}i {WEEKS[0] + n}\n" for n in range(12)))
     answers = w.site.query(QUESTIONS, LIVE)
@@ -143,30 +143,30 @@ def roll(w, order, clients):
             w.site.settle()
         for proxy in clients:
             expect(proxy.query(QUESTIONS, LIVE) == answers, "an answer has changed")
-        script.step(w, MEANWHILE[number % len(MEANWHILE)], number)
+        expect(script.step(w, MEANWHILE[number % len(MEANWHILE)], seed + number), "no effect")
     wait_for("level 6", lambda: all(n.metric("tsmkit_raft_level") >= 6 for n in w.site.nodes))
     w.site.order("move", f"{LIVE}.load1", 2)
     for client in clients.values():
         client.progress()
 
 
-def upgrade(setup, machine, order):
+def upgrade(setup, machine, order, seed):
     """Returns the number of rows."""
     w, end = OldWorld(setup, Scene("cluster-3-1", "folder", "last"), machine), threading.Event()
     w.outdated = False  # the steps are chosen here
-    cluster_continuous.continuous_query(w, random.Random(0))
-    data.write(w, random.Random(0))
+    cluster_continuous.continuous_query(w, random.Random(seed))
+    data.write(w, random.Random(seed))
     for name, where in PLACES.items():
         w.site.order("place", f"{LIVE}.{name}", *where)
     with ThreadPoolExecutor() as threads:
         clients = {proxy: Client(proxy, threads, end) for proxy in w.site.proxies}
         try:
-            roll(w, order(w.site), clients)
+            roll(w, order(w.site), clients, seed)
         finally:
             end.set()
     w.site.upgraded = True
     for name in AFTERWARDS:
-        script.step(w, name, 0)
+        expect(script.step(w, name, seed), "no effect", name)
     ending.end_cluster(w)
     for client in clients.values():
         client.task.result()
@@ -192,6 +192,7 @@ def main():
     parser.add_argument("programs", type=Path, nargs="?", default=BUILD)
     parser.add_argument("--last", type=Path, default=BUILD / "torture/last")
     parser.add_argument("--order", choices=ORDERS, action="append")
+    parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--tls", action="store_true")
     args, tap = parser.parse_args(), Tap()
     if args.tls:
@@ -204,9 +205,10 @@ def main():
             continue
         with Machine() as machine:
             try:
-                tap.result(True, f"{name}: {upgrade(setup, machine, ORDERS[name])} rows")
+                tap.comment(f"{upgrade(setup, machine, ORDERS[name], args.seed)} rows")
+                tap.result(True, name)
             except Exception:
-                tap.result(False, name)
+                tap.result(False, f"{name}, with --seed {args.seed}")
                 tap.comment(*traceback.format_exc(-3).splitlines(), *machine.log[-12:])
                 tap.comment(*machine.server_logs())
     print(f"1..{tap.count}")

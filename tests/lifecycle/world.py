@@ -27,6 +27,11 @@ def knows_grace(programs):
     return b"--grace" in subprocess.check_output([programs / "tsm-ship", "--help"])
 
 
+@functools.cache
+def knows_election_timeout(programs):
+    return b"--election-timeout" in subprocess.check_output([programs / "tsm-raftd", "--help"])
+
+
 class World:
     def __init__(self, setup, scene, machine):
         self.setup, self.scene, self.machine = setup, scene, machine
@@ -65,7 +70,14 @@ class World:
 
     def open_site(self, directory):
         self.site = (SITES | CLUSTERS)[self.scene.site](self.machine, directory)
+        self.steady_leader()
         self.site.start()
+
+    def steady_leader(self):
+        """Tools run on the directory of a group's leader, so a pause must not cost it the lead."""
+        if self.scene.site == "group" and knows_election_timeout(self.machine.programs):
+            for node in self.site.nodes:
+                node.options += ["--election-timeout", "3s"]
 
     def wait_for_inventory(self):
         """The last release can be put under test, too, to see which faults the runs find."""

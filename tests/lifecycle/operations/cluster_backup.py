@@ -65,7 +65,7 @@ def generations_of_cluster(w, rng):
     return True
 
 
-@operation(POINTS, sites=CLUSTERS)
+@operation(POINTS, sites=CLUSTERS, racy=True)
 def backup_during_move(w, rng):
     return cluster_moves.during_move(w, rng, lambda moving: ClusterBackup(w, moving).make(w))
 

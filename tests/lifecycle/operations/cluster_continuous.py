@@ -49,7 +49,7 @@ def continuous_query(w, rng):
     )
 
 
-@operation(sites=CLUSTERS)
+@operation(sites=CLUSTERS, racy=True)
 def continuous_outage(w, rng):
     """Each interval is computed once, so one that is missed stays missing."""
     begin(w, rng)

@@ -144,7 +144,7 @@ def change(w, rng, key):
     data.ensure(w, key.db, key.rp)
 
 
-@operation(POINTS, sites=CLUSTERS)
+@operation(POINTS, sites=CLUSTERS, racy=True)
 def kill_move(w, rng):
     moving = Move(w, rng)
     if not (process := moving.pause(rng)):
@@ -185,12 +185,12 @@ def during_move(w, rng, act):
     return unfinished
 
 
-@operation(POINTS, sites=CLUSTERS)
+@operation(POINTS, sites=CLUSTERS, racy=True)
 def change_during_move(w, rng):
     return during_move(w, rng, lambda moving: change(w, rng, moving.key))
 
 
-@operation(POINTS, sites=CLUSTERS)
+@operation(POINTS, sites=CLUSTERS, racy=True)
 def move_during_move(w, rng):
     def act(first):
         others = [key for key in sorted(w.model.points) if measurement(key) != first.name]

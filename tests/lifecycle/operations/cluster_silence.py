@@ -371,7 +371,7 @@ def silence_store(w, rng):
     return fail_pool(w, rng, rng.choice(network.OF_SERVERS))
 
 
-@silence(pools=("stores",), dealt=False)
+@silence(pools=("stores",))
 def swap_stores(w, rng):
     return fail_pool(w, rng, network.swapped)
 

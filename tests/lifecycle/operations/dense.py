@@ -94,7 +94,7 @@ def to_tsm(w, _rng):
     return True
 
 
-@operation(POINTS, sites=SERVERS, modern=True)
+@operation(POINTS, sites=SERVERS, modern=True, racy=True)
 def crash_in_conversion(w, rng):
     """A daemon is killed between two requests of the command, or while it works on one."""
     choice = "none" if dense_files(w.site.dir) and rng.random() < 0.5 else "all"

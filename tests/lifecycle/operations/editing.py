@@ -20,7 +20,7 @@ from registry import POINTS, SERVERS, Need, operation
 from . import cluster_moves, data
 
 EDITED = Need(lambda w: w.edits, "rename_measurement")
-everywhere = operation(POINTS, modern=True, cluster=True, dealt=False)
+everywhere = operation(POINTS, modern=True, cluster=True)
 
 
 def line_of(key, value):
@@ -306,7 +306,7 @@ def delete_values(w, rng):
     return perform(w, rng, Subject.delete_values)
 
 
-@operation(EDITED, modern=True, cluster=True, dealt=False)
+@operation(EDITED, modern=True, cluster=True)
 def undo_edit(w, rng):
     """Anything may have happened since the edit. Status 3 tells of newer values."""
     run = w.edits.pop()
@@ -329,7 +329,7 @@ def edit_and_undo(w, rng):
     return undo_edit(w, rng)
 
 
-@operation(POINTS, modern=True, cluster=True)
+@operation(POINTS, modern=True, cluster=True, racy=True)
 def kill_edit(w, rng):
     """An edit or an undo is killed up to twice. It goes on, or the edit is taken back."""
     if not (run := edit_or_undo(w, rng)):
@@ -342,7 +342,7 @@ def kill_edit(w, rng):
     return any(killed)
 
 
-@operation(POINTS, sites=SERVERS, modern=True, cluster=True, dealt=False)
+@operation(POINTS, sites=SERVERS, modern=True, cluster=True, racy=True)
 def kill_server_in_edit(w, rng):
     """The request that is under way may or may not have been carried out."""
     if not (run := edit_or_undo(w, rng)):
@@ -360,7 +360,7 @@ def kill_server_in_edit(w, rng):
     return process
 
 
-@operation(POINTS, sites=CLUSTERS)
+@operation(POINTS, sites=CLUSTERS, racy=True)
 def move_during_edit(w, rng):
     """The move is of the old measurement, or of the new one."""
     if not (run := edit_or_undo(w, rng)):
@@ -462,7 +462,7 @@ def convert_back(run, written):
     return edit.apply(written)
 
 
-@operation(POINTS, modern=True, cluster=True)
+@operation(POINTS, modern=True, cluster=True, racy=True)
 def write_during_edit(w, rng):
     """At each time the result is that of the write before the edit, or of the write after it."""
     if not (run := edit_or_undo(w, rng, one_place=True)):
@@ -487,7 +487,7 @@ def write_during_edit(w, rng):
     return bool(written)
 
 
-@operation(POINTS, sites=SERVERS, modern=True, cluster=True, dealt=False)
+@operation(POINTS, sites=SERVERS, modern=True, cluster=True, racy=True)
 def edit_behind_writer(w, rng):
     """A writer of later points in the same series and shard does not disturb an edit."""
     run = Run(w, rng, rng.choice([kind for kind in KINDS if kind is not Subject.convert]))

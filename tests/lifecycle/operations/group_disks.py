@@ -175,7 +175,7 @@ def damage_member_with_tails(w, rng):
     return damage_member(w, rng)
 
 
-@operation(sites=GROUPS, disks=True)
+@operation(sites=GROUPS, disks=True, racy=True)
 def damage_each_member(w, rng):
     incident, names = Incident(w, rng), []
     with incident.running_or_stopped(incident.group.nodes):
@@ -326,6 +326,9 @@ def roll_back_member(w, rng):
     disk.put_back(w.machine, earlier, victim.dir, folders)
     w.damaged = incident.unflushed = True
     victim.start()
+    if rng.random() < 0.3:  # what it has noticed must outlast a kill
+        victim.stop(signal.SIGKILL)
+        victim.start()
     incident.catch_up()
     incident.go_on()
     incident.end()

@@ -48,18 +48,18 @@ def beside(w, process):
         thread.join()
 
 
-@operation()
+@operation(racy=True)
 def kill_evict(w, rng):
     tiering.something_to_evict(w, rng)
     return kill(w, rng, w.ship_command("--evict"), 16)
 
 
-@operation(TAILS)
+@operation(TAILS, racy=True)
 def kill_fetch(w, rng):
     return kill(w, rng, w.ship_command("--fetch"), 4)
 
 
-@operation(POINTS, sites=("directory", "daemon"))
+@operation(POINTS, sites=("directory", "daemon"), racy=True)
 def kill_compaction(w, rng):
     for _ in range(2):
         data.write(w, rng)
@@ -75,12 +75,12 @@ def conversion(w, rng):
     return dense.compact_command(w.site.dir, choice, "--cold", "0")
 
 
-@operation(POINTS, sites=SINGLE, modern=True)
+@operation(POINTS, sites=SINGLE, modern=True, racy=True)
 def kill_conversion(w, rng):
     return kill(w, rng, conversion(w, rng), 8)
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS, modern=True, racy=True)
 def change_during_conversion(w, rng):
     """Without a daemon, writers are refused while the choice changes, and drops in a compaction."""
     command, changes = conversion(w, rng), CHANGES
@@ -95,7 +95,7 @@ def change_during_conversion(w, rng):
     return process
 
 
-@operation(POINTS)
+@operation(POINTS, racy=True)
 def kill_backup(w, rng):
     """Afterwards the earlier backup is there, or the new one."""
     renewed = backup.renewable(w, rng).make()
@@ -109,7 +109,7 @@ def kill_backup(w, rng):
     return killed
 
 
-@operation(BACKUP)
+@operation(BACKUP, racy=True)
 def kill_restore(w, rng):
     chosen, target = rng.choice(w.kept()), w.machine.path("restored")
     if killed := kill(w, rng, chosen.restore_command(target), 3):
@@ -117,7 +117,7 @@ def kill_restore(w, rng):
     return killed
 
 
-@operation()
+@operation(racy=True)
 def start_twice(w, rng):
     tiering.something_to_evict(w, rng)
     made = backup.renewable(w, rng)
@@ -135,7 +135,7 @@ def start_twice(w, rng):
     return first
 
 
-@operation(POINTS)
+@operation(POINTS, racy=True)
 def change_during_evict(w, rng):
     tiering.something_to_evict(w, rng)
     option = "--fetch" if w.tails() and rng.random() < 0.3 else "--evict"
@@ -146,7 +146,7 @@ def change_during_evict(w, rng):
     return process
 
 
-@operation(POINTS)
+@operation(POINTS, racy=True)
 def change_during_backup(w, rng):
     """The backup has every point that the change has not touched."""
     made, before = backup.renewable(w, rng), w.model.copy().points.items()

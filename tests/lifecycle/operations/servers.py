@@ -36,7 +36,7 @@ def delete_beside_unflushed(w, rng):
     return deleted
 
 
-@operation(sites=("group",))
+@operation(sites=("group",), racy=True)
 def change_leader(w, rng):
     heir = rng.choice(w.site.followers())
     w.machine.run("tsm-cluster", "-d", w.site.dir, "lead", heir.raft)
@@ -76,5 +76,6 @@ def upgrade(w, _rng):
     w.machine.programs, w.outdated = w.setup.programs, False
     for pool in w.pools:
         pool.upgrade()
+    w.steady_leader()
     w.site.upgrade()
     return True
