@@ -2,15 +2,15 @@
  * tests/torture/cuts.c: runs of tests/unit/power_run.h until so many cuts, or failures of a call,
  * have been survived.
  *
- *   cuts [--faults|--every STEP] [--jobs N] [--first SEED] [--keep DIR] COUNT
+ *   cuts [--faults|--every STEP] [--jobs N] [--keep DIR] COUNT
  *
  * --faults: failures of a random call instead of cuts. --every: COUNT runs are done again and
  * again, each time with a call STEP further on failing, in four ways: EIO or ENOSPC, once or for
  * good. --keep: DIR/SEED.log tells what a run that failed did, DIR/SEED is its directory: what
  * depends on the order of threads does not come again by its seed. Workers are processes, so that
  * one which crashes or hangs is a failure with a seed like any other. Prints the figures and the
- * seeds that failed; exits 1 when there are some. POWER_SEED=N build/unit/test_power repeats one
- * and tells what it does.
+ * seeds that failed; exits 1 when there are some. SEED=N RUNS=1 build/unit/test_power repeats one
+ * and tells what it does. Environment: SEED, the first one.
  */
 #include <errno.h>
 #include <getopt.h>
@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "power_run.h"
+#include "settings.h"
 
 enum { LIVES = 6, JOBS_MAX = 16, FAILURES_MAX = 50, SECONDS_PER_RUN = 120, MESSAGE = 1024 };
 
@@ -37,7 +38,6 @@ struct worker {
 
 static bool faults;
 static long every;
-static uint64_t first = 1;
 static unsigned long count;
 static const char *keep;
 
@@ -61,7 +61,7 @@ static bool run(struct worker *w, struct power_run_options opt)
         if (opt.fail_at)
             printf("FAILED: call %ld, %s%s: ", opt.fail_at, strerror(opt.error),
                    opt.for_good ? " for good" : "");
-        printf("FAILED: POWER_SEED=%llu: %s\n", (unsigned long long)w->seed, message);
+        printf("FAILED: SEED=%llu: %s\n", (unsigned long long)w->seed, message);
         fflush(stdout);
     }
     if (opt.log) {
@@ -118,13 +118,14 @@ static void work(struct worker *w, unsigned jobs, unsigned long share)
 static void start(struct worker *w, unsigned jobs, unsigned long share)
 {
     fflush(stdout);
-    w->pid = fork();
-    if (w->pid == 0) {
+    pid_t pid = fork(); /* *w is shared, so only the parent may store this */
+    if (pid == 0) {
         work(w, jobs, share);
         fflush(stdout);
         _exit(0);
     }
-    if (w->pid < 0) {
+    w->pid = pid;
+    if (pid < 0) {
         perror("fork");
         exit(1);
     }
@@ -141,7 +142,7 @@ static void wait_for_all(struct worker *workers, unsigned jobs, unsigned long sh
             w++;
         if (w == workers + jobs || WIFEXITED(status))
             continue;
-        printf("FAILED: POWER_SEED=%llu: %s\n", (unsigned long long)w->seed,
+        printf("FAILED: SEED=%llu: %s\n", (unsigned long long)w->seed,
                WTERMSIG(status) == SIGALRM ? "it hangs" : strsignal(WTERMSIG(status)));
         w->failed++;
         w->seed += jobs;
@@ -152,10 +153,11 @@ static void wait_for_all(struct worker *workers, unsigned jobs, unsigned long sh
 
 static unsigned parse(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"faults", no_argument, NULL, 'f'},      {"jobs", required_argument, NULL, 'j'},
-        {"every", required_argument, NULL, 'e'}, {"first", required_argument, NULL, 's'},
-        {"keep", required_argument, NULL, 'k'},  {NULL, 0, NULL, 0}};
+    static const struct option options[] = {{"faults", no_argument, NULL, 'f'},
+                                            {"jobs", required_argument, NULL, 'j'},
+                                            {"every", required_argument, NULL, 'e'},
+                                            {"keep", required_argument, NULL, 'k'},
+                                            {NULL, 0, NULL, 0}};
     unsigned jobs = 2;
     for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         if (c == 'f')
@@ -164,8 +166,6 @@ static unsigned parse(int argc, char **argv)
             jobs = (unsigned)strtoul(optarg, NULL, 10);
         else if (c == 'e')
             every = strtol(optarg, NULL, 10);
-        else if (c == 's')
-            first = strtoull(optarg, NULL, 0);
         else if (c == 'k')
             keep = optarg;
         else
@@ -173,13 +173,9 @@ static unsigned parse(int argc, char **argv)
     }
     count = optind < argc ? strtoul(argv[optind], NULL, 10) : 0;
     if (!count || !jobs || jobs > JOBS_MAX) {
-        fprintf(
-            stderr,
-            "usage: cuts [--faults|--every STEP] [--jobs N] [--first SEED] [--keep DIR] COUNT\n");
+        fprintf(stderr, "usage: cuts [--faults|--every STEP] [--jobs N] [--keep DIR] COUNT\n");
         exit(2);
     }
-    if (faults)
-        first += POWER_FAULT_SEEDS;
     return jobs;
 }
 
@@ -195,7 +191,7 @@ int main(int argc, char **argv)
     unsigned long share = (count + jobs - 1) / jobs, failed = 0, done = 0;
     struct power_run_figures sum = {0};
     for (unsigned i = 0; i < jobs; i++) {
-        workers[i].seed = first + i;
+        workers[i].seed = first_seed() + (faults ? POWER_FAULT_SEEDS : 0) + i;
         start(&workers[i], jobs, share);
     }
     wait_for_all(workers, jobs, share);

@@ -15,6 +15,7 @@
 #include "fenced.h"
 #include "format/tag_list.h"
 #include "live_engine.h"
+#include "settings.h"
 #include "store/engine/engine_impl.h"
 #include "store/read/choice.h"
 #include "store/read/scan.h"
@@ -277,12 +278,11 @@ static void check(int now)
 
 static void the_indexes_agree_with_a_table(void **state)
 {
-    const char *seeds = getenv("MODEL_SEEDS");
     struct tsm_arena a = {0};
     (void)state;
     make_pods(&a);
-    for (int run = 0; run < (seeds ? strtol(seeds, NULL, 10) : 4); run++) {
-        seed = 1 + (unsigned)run;
+    for (int run = 0; run < (int)setting("RUNS", 4); run++) {
+        seed = first_seed() + (unsigned)run;
         memset(table, 0, sizeof table);
         start(run % 2, run % 3 ? 0 : 40 << 10);
         for (int step = 0; step < 3 * TICKS; step++) {

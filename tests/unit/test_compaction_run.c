@@ -13,6 +13,7 @@
 #include "codec/block.h"
 #include "format/tsm_reader.h"
 #include "format/tsm_writer.h"
+#include "settings.h"
 #include "shard_maker.h"
 #include "shard_state.h"
 #include "store/compact/compaction_run.h"
@@ -168,10 +169,10 @@ static void random_shard(char *inputs, size_t size, bool overlapping)
 static void readers_see_no_difference(void **state)
 {
     (void)state;
-    for (int i = 0; i < 150; i++) {
+    for (int i = 0; i < sized_if_sanitized(30, 150); i++) {
         char inputs[500];
         struct tsm_buf before = {0};
-        seed = (uint64_t)i + 1;
+        seed = first_seed() + (uint64_t)i;
         random_shard(inputs, sizeof inputs, i % 2);
         read_content(temp_dir, &before);
         struct tsm_compaction_figures f = merge(inputs, "000000001-000000002");
@@ -190,10 +191,10 @@ static void readers_see_no_difference(void **state)
 static void the_same_inputs_give_the_same_bytes(void **state)
 {
     (void)state;
-    for (int i = 0; i < 12; i++) {
+    for (int i = 0; i < sized_if_sanitized(4, 12); i++) {
         char inputs[500];
         struct saved_files before, first = {0};
-        seed = (uint64_t)i + 1000;
+        seed = first_seed() + (uint64_t)i + 999;
         if (i < 2) { /* keys of which one alone is more than a task may hold */
             struct file *two[] = {begin_file("000000001-000000001"),
                                   begin_file("500000001-000000001")};
@@ -589,11 +590,11 @@ static void merge_during(struct meanwhile *m, const char *inputs, const char *ou
 static void deletes_that_come_meanwhile_count(void **state)
 {
     (void)state;
-    for (int i = 0; i < 260; i++) {
+    for (int i = 0; i < 260; i += sized_if_sanitized(7, 1)) {
         char inputs[500];
         struct tsm_buf want = {0};
         struct saved_files before;
-        seed = (uint64_t)i + 5000;
+        seed = first_seed() + (uint64_t)i + 4999;
         random_shard(inputs, sizeof inputs, i % 2);
         int64_t from = (int64_t)rnd(i % 2 ? 20000 : 3000000);
         struct meanwhile m = {from, from + (int64_t)rnd(10000), rnd(KEYS + 1), i % 4 > 1, false,
@@ -673,7 +674,9 @@ static void too_many_blocks_of_one_key(void **state)
             put(f, K, TSM_INTEGER, (k + i * 33000) * 500, 1, 500, 0);
         end_file(f);
     }
-    read_content(temp_dir, &before);
+    bool compares = sized_if_sanitized(false, true); /* 33 million values */
+    if (compares)
+        read_content(temp_dir, &before);
     struct tsm_compaction_figures f = merge(A "," B, OUT);
     assert_figures(f, 66000, 0, 0, 33000000, 0, 0);
     assert_int_equal(f.outputs, 2);
@@ -681,7 +684,8 @@ static void too_many_blocks_of_one_key(void **state)
     struct tsm_reader *r = open_output("000000001-000000003");
     assert_int_equal(tsm_reader_entries(r, 0), 66000 - TSM_MAX_ENTRIES);
     tsm_reader_close(r);
-    assert_content(temp_dir, &before);
+    if (compares)
+        assert_content(temp_dir, &before);
     tsm_buf_release(&before);
 }
 
@@ -712,13 +716,13 @@ static void check_outputs(size_t n, uint64_t max_size)
 static void large_outputs_become_several_files(void **state)
 {
     (void)state;
-    size_t several = 0;
-    for (int i = 0; i < 100; i++) {
+    int several = 0, n = sized_if_sanitized(24, 100);
+    for (int i = 0; i < n; i++) {
         char inputs[500];
         struct tsm_buf before = {0};
         struct tsm_err err;
         struct tsm_compaction_run run = new_run(1 + (unsigned)i % 2);
-        seed = (uint64_t)i + 5000;
+        seed = first_seed() + (uint64_t)i + 4999;
         run.max_size = i % 4 ? 1000 + rnd(20000) : 1;
         random_shard(inputs, sizeof inputs, i % 3 == 0);
         read_content(temp_dir, &before);
@@ -731,7 +735,7 @@ static void large_outputs_become_several_files(void **state)
         assert_int_equal(remove_temp(state), 0);
         assert_int_equal(make_temp(state), 0);
     }
-    assert_true(several > 50);
+    assert_true(several > n / 2);
 }
 
 /* There are only so many names. */

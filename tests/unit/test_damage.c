@@ -21,6 +21,7 @@
 #include "format/tombstone.h"
 #include "format/tsm_reader.h"
 #include "query/query.h"
+#include "settings.h"
 #include "store/engine/engine.h"
 
 #define N(array) (sizeof(array) / sizeof *(array))
@@ -262,7 +263,8 @@ static void every_bit(void **state)
         find_sections(files[i], &section, &end);
         assert_int_equal(tsm_fs_read_file(&tsm_fs_posix, at(files[i]), 1 << 20, &bytes, &err),
                          TSM_OK);
-        for (size_t bit = 0; bit < bytes.len * 8; bit++) {
+        /* Every seventh bit is at least one of each byte. */
+        for (size_t bit = 0; bit < bytes.len * 8; bit += (size_t)sized(7, 1)) {
             size_t found = 0;
             bytes.data[bit / 8] ^= (uint8_t)(1u << (bit % 8));
             replace(files[i], tsm_buf_view(&bytes));
@@ -285,7 +287,7 @@ static void every_bit(void **state)
 static void noise(void **state)
 {
     (void)state;
-    uint64_t x = 1;
+    uint64_t x = first_seed();
     find_right_answers();
     for (size_t i = 0; i < N(files); i++) {
         struct tsm_buf bytes = {0};
@@ -293,7 +295,7 @@ static void noise(void **state)
         assert_int_equal(tsm_fs_read_file(&tsm_fs_posix, at(files[i]), 1 << 20, &bytes, &err),
                          TSM_OK);
         uint8_t *copy = tsm_alloc(bytes.len);
-        for (size_t n = 0; n < 600; n++) {
+        for (int n = 0; n < sized(150, 600); n++) {
             memcpy(copy, bytes.data, bytes.len);
             x = x * 6364136223846793005u + 1442695040888963407u;
             size_t from = (x >> 33) % bytes.len, len = 2 + (x >> 59);

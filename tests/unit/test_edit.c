@@ -1,7 +1,7 @@
 /*
  * tests/unit/test_edit.c: edits of a real directory, against a grid of values. A wrapper of the
  * store stops the edit at a change, or lets another writer in. That happens at some steps, or with
- * EDIT_SEEDS=N at each one, for N seeds.
+ * EDIT_SEEDS=N at each one, for N seeds from SEED on.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,6 +19,7 @@
 #include "edit/reader.h"
 #include "query/context/row_sink.h"
 #include "query/query.h"
+#include "settings.h"
 #include "temp_dir.h"
 
 /* The number of a cell has the digits measurement (m, n), tags h and v (none, 1, 2), field (v, w)
@@ -365,12 +366,9 @@ static void end(void)
 
 static void each_edit(void (*test)(void))
 {
-    uint64_t seeds = 1;
-    const char *given = getenv("EDIT_SEEDS");
-    assert_true(!given || tsm_parse_uint(tsm_str_of(given), &seeds));
-    w.stride = given ? 1 : 5;
-    for (unsigned seed = 1; seed <= seeds; seed++)
-        for (w.seed = seed, w.edit = 0; w.edit < EDITS; w.edit++)
+    w.stride = getenv("EDIT_SEEDS") ? 1 : 5;
+    for (unsigned i = 0; i < setting("EDIT_SEEDS", 1); i++)
+        for (w.seed = (unsigned)first_seed() + i, w.edit = 0; w.edit < EDITS; w.edit++)
             test();
 }
 
@@ -426,6 +424,11 @@ static void delete_after_saving(void)
 {
     struct grid rest = begin();
     w.cell = 1 + draw(TIMES - 1);
+    /* With any seed, the edit has a value of that time to write. */
+    delete_cell(w.cell + MEASUREMENT);
+    rest.v[w.cell + MEASUREMENT] = rest.v[w.cell + MEASUREMENT + FIELD] = 0;
+    rest.v[w.cell] = 1;
+    MUST(write_grid(&rest, &err));
     for (int i = w.cell; i < MEASUREMENT; i += TIMES)
         rest.v[i] = 0;
     w.deletes = true;

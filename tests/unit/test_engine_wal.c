@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "engine_grid.h"
 #include "faulty_fs.h"
+#include "settings.h"
 #include "shard_maker.h"
 #include "store/disk/data_dir.h"
 #include "store/inventory/inventory.h"
@@ -82,7 +83,7 @@ static int count_segments(void)
 static void test_killed_and_opened_again(void **state)
 {
     (void)state;
-    for (int round = 0; round < 12; round++) {
+    for (int round = 0; round < sized(3, 12); round++) {
         struct tsm_engine_options opt = wal_options();
         assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, temp_dir, NULL), TSM_OK);
         memset(model, 0, sizeof model);
@@ -306,13 +307,13 @@ static void delete_range(void)
         model[s][f][t] = 0;
 }
 
-static void run_with_deletes(uint64_t first_seed, int rounds, size_t memory, int64_t flush_interval)
+static void run_with_deletes(uint64_t offset, int rounds, size_t memory, int64_t flush_interval)
 {
     for (int round = 0; round < rounds; round++) {
         struct tsm_engine_options opt = wal_options();
         assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, temp_dir, NULL), TSM_OK);
         memset(model, 0, sizeof model);
-        seed = first_seed + (uint64_t)round;
+        seed = first_seed() - 1 + offset + (uint64_t)round;
         opt.memory = memory;
         opt.flush_interval = flush_interval;
         for (int run = 0; run < 4; run++) {
@@ -345,15 +346,15 @@ static void run_with_deletes(uint64_t first_seed, int rounds, size_t memory, int
 static void test_deletes_beside_the_writer(void **state)
 {
     (void)state;
-    run_with_deletes(200, 6, 4 << 20, 0);
+    run_with_deletes(200, sized(2, 6), 4 << 20, 0);
 }
 
 /* With a flush running most of the time. */
 static void test_deletes_beside_flushes(void **state)
 {
     (void)state;
-    run_with_deletes(300, 6, 4 << 20, 1);
-    run_with_deletes(400, 3, 1 << 20, 0);
+    run_with_deletes(300, sized(2, 6), 4 << 20, 1);
+    run_with_deletes(400, sized(1, 3), 1 << 20, 0);
 }
 
 /* The order in a batch that a delete gets ahead of. */
@@ -768,12 +769,13 @@ static void fail_everywhere(int error, bool for_good, bool sync_at_last)
 {
     struct faulty_fs f;
     bool failed = true;
-    for (long at = 1; failed; at++) {
+    long step = sized(7, 1), way = 2 * for_good + sync_at_last; /* each way fails other calls */
+    for (long at = 1 + way % step; failed; at += step) {
         assert_true(at < 3000);
         assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, temp_dir, NULL), TSM_OK);
         memset(acknowledged, 0, sizeof acknowledged);
         memset(attempted, 0, sizeof attempted);
-        seed = 600;
+        seed = first_seed() + 599;
         struct tsm_err err = {0};
         if (live(&tsm_fs_posix, false, &err) != TSM_OK) /* leaves a log */
             fail_msg("%s", err.msg);

@@ -9,7 +9,7 @@
  * are. So they know whether they see each row as a whole, and, by a counter beside, that nothing is
  * missing that was written before.
  *
- * MODEL_SEED=N runs that seed alone; MODEL_SEEDS=N so many, MODEL_STEPS=N steps of each.
+ * It runs RUNS seeds from SEED on, each with MODEL_STEPS steps.
  */
 #include <inttypes.h>
 #include <pthread.h>
@@ -28,6 +28,7 @@
 #include "base/time.h"
 #include "fenced.h"
 #include "format/series_key.h"
+#include "settings.h"
 #include "store/compact/compaction_plan.h"
 #include "store/compact/compaction_run.h"
 #include "store/disk/data_dir.h"
@@ -501,16 +502,12 @@ static void run(uint64_t seed, int steps)
 
 static void test_all_at_once(void **state)
 {
-    const char *seed = getenv("MODEL_SEED"), *seeds = getenv("MODEL_SEEDS"),
-               *steps = getenv("MODEL_STEPS");
-    uint64_t from = seed ? strtoull(seed, NULL, 10) : 1, n = seed    ? 1
-                                                             : seeds ? strtoull(seeds, NULL, 10)
-                                                                     : 3;
+    uint64_t from = first_seed(), n = setting("RUNS", 3);
     (void)state;
     for (uint64_t i = from; i < from + n; i++) {
         print_message("seed %llu\n", (unsigned long long)i);
         assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, temp_dir, NULL), TSM_OK);
-        run(i, steps ? atoi(steps) : 800);
+        run(i, (int)setting("MODEL_STEPS", 800));
     }
     print_message("%ld reads, %ld compactions beside\n", atomic_load(&world.reads),
                   atomic_load(&world.compactions));

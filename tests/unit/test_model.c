@@ -7,8 +7,7 @@
  * after each of them the answer, of readers opened then and of one that has been open since before,
  * is what the table says.
  *
- * MODEL_SEED=N runs that seed alone; MODEL_SEEDS=N so many (default 60), MODEL_STEPS=N steps of
- * each.
+ * It runs RUNS seeds from SEED on, each with MODEL_STEPS steps.
  */
 #include <pthread.h>
 #include <setjmp.h>
@@ -24,6 +23,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "format/tsm_reader.h"
+#include "settings.h"
 #include "store/compact/compaction_plan.h"
 #include "store/compact/compaction_run.h"
 #include "store/disk/data_dir.h"
@@ -73,7 +73,7 @@ static int64_t time_of(int t)
 static void must(int rc, const struct tsm_err *err)
 {
     if (rc != TSM_OK)
-        fail_msg("MODEL_SEED=%lu: %s", seed, err->msg);
+        fail_msg("SEED=%lu: %s", seed, err->msg);
 }
 
 /* ---- reading
@@ -137,7 +137,7 @@ static void check_key(struct tsm_scan *sc, const struct tsm_shard *shard, size_t
     snprintf(text, sizeof text, "%.*s", (int)(name.n < 60 ? name.n : 60), name.p);
     if (sscanf(text, "m,h=%d#!~#f%d", &s, &f) != 2 || s < 0 || s >= SERIES || f < 0 ||
         f >= TSM_TYPES)
-        fail_msg("MODEL_SEED=%lu: key '%s'", seed, text);
+        fail_msg("SEED=%lu: key '%s'", seed, text);
     if (below(2)) /* of an evicted file, the next keys are fetched, too */
         tsm_scan_expect(sc, (struct tsm_expected){NULL, shard->nkeys - key - 1, 1});
     must(tsm_scan_start(sc, shard, key, INT64_MIN, INT64_MAX, &err), &err);
@@ -151,8 +151,8 @@ static void check_key(struct tsm_scan *sc, const struct tsm_shard *shard, size_t
             int64_t t = (batch->t[i] - START) / (STEP_MINUTES * TSM_MINUTE);
             if (t < 0 || t >= TIMES || time_of((int)t) != batch->t[i] || batch->t[i] <= before ||
                 !want[s][f][t] || !same_value(batch->type, tsm_values_get(batch, i), want[s][f][t]))
-                fail_msg("MODEL_SEED=%lu: '%s' has another value at %lld (step %lld) than %d", seed,
-                         text, (long long)batch->t[i], (long long)t,
+                fail_msg("SEED=%lu: '%s' has another value at %lld (step %lld) than %d", seed, text,
+                         (long long)batch->t[i], (long long)t,
                          t >= 0 && t < TIMES ? want[s][f][t] : -1);
             before = batch->t[i];
         }
@@ -173,7 +173,7 @@ static void check_reading(const struct reading *r, const table want)
             for (int t = 0; t < TIMES; t++)
                 wanted += want[s][f][t] != 0;
     if (found != wanted)
-        fail_msg("MODEL_SEED=%lu: %zu values are there instead of %zu", seed, found, wanted);
+        fail_msg("SEED=%lu: %zu values are there instead of %zu", seed, found, wanted);
     counts.checks++;
 }
 
@@ -189,7 +189,7 @@ static int print_fault(void *ctx, enum tsm_finding kind, const char *line, struc
 {
     (void)ctx, (void)err;
     if (kind != TSM_FINDING_NOTE)
-        print_message("MODEL_SEED=%lu: %s\n", seed, line);
+        print_message("SEED=%lu: %s\n", seed, line);
     return TSM_OK;
 }
 
@@ -276,13 +276,13 @@ static void put_lines(struct tsm_buf *text)
 static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
 {
     (void)ctx, (void)line;
-    fail_msg("MODEL_SEED=%lu: rejected: %.*s: %s", seed, (int)text.n, text.p, cause);
+    fail_msg("SEED=%lu: rejected: %.*s: %s", seed, (int)text.n, text.p, cause);
 }
 
 static void on_warning(void *ctx, const char *message)
 {
     (void)ctx;
-    fail_msg("MODEL_SEED=%lu: warning: %s", seed, message);
+    fail_msg("SEED=%lu: warning: %s", seed, message);
 }
 
 static struct tsm_engine *open_engine(bool wal)
@@ -496,7 +496,7 @@ static void compact_beside(struct tsm_engine *e, bool visible)
     check_reading(&young, before);
     pthread_join(thread, NULL);
     if (c.failed)
-        fail_msg("MODEL_SEED=%lu: %s", seed, c.err.msg);
+        fail_msg("SEED=%lu: %s", seed, c.err.msg);
     check_reading(&old, before);
     if (!e || visible)
         check_directory();
@@ -580,25 +580,19 @@ static void run_seed(int steps)
     remove_temp(NULL);
 }
 
-static unsigned long number(const char *name, unsigned long otherwise)
-{
-    const char *text = getenv(name);
-    return text && *text ? strtoul(text, NULL, 10) : otherwise;
-}
-
 static void test_streams(void **state)
 {
     (void)state;
-    unsigned long first = number("MODEL_SEED", 0), n = number("MODEL_SEEDS", 60);
-    for (seed = first ? first : 1; seed < (first ? first + 1 : n + 1); seed++)
-        run_seed((int)number("MODEL_STEPS", 12));
+    uint64_t first = first_seed(), n = setting("RUNS", 60);
+    for (seed = first; seed < first + n; seed++)
+        run_seed((int)setting("MODEL_STEPS", 12));
     print_message(
         "%lu checks, %lu batches, %lu deletes; %lu compactions: %lu outputs, %lu moved, %lu "
         "dropped files; %lu runs "
         "beside a writer; %lu files evicted\n",
         counts.checks, counts.batches, counts.deletes, counts.compactions, counts.merges,
         counts.moves, counts.drops, counts.concurrent, counts.evicted);
-    if (!first && n >= 30) /* it tests something */
+    if (n >= 30) /* it tests something */
         assert_true(counts.merges && counts.concurrent && counts.deletes && counts.evicted);
 }
 

@@ -2,7 +2,7 @@
  * tests/unit/test_power.c: loss of power at random moments, and failures of every call, on a disk
  * in memory.
  *
- * A run that fails prints its seed; POWER_SEED=N repeats that run alone and tells what it does,
+ * A run that fails prints its seed; SEED=N RUNS=1 repeats that seed alone and tells what it does,
  * POWER_KEEP=DIR copies its directory there. `make torture` does many more of them.
  */
 #include <errno.h>
@@ -17,6 +17,7 @@
 #include <cmocka.h>
 
 #include "power_run.h"
+#include "settings.h"
 
 enum { RUNS = 120, LIVES = 6 };
 
@@ -167,28 +168,21 @@ static void test_locks_and_room(void **state)
 
 /* ---- runs ---- */
 
-/* The seeds of a test: [*first, the result). */
-static uint64_t seeds(uint64_t from, uint64_t *first)
+static uint64_t runs(void)
 {
-    const char *only = getenv("POWER_SEED");
-    uint64_t seed = only ? strtoull(only, NULL, 0) : from;
-    *first = seed;
-    if (!only)
-        return from + RUNS;
-    return (seed < POWER_FAULT_SEEDS) == (from < POWER_FAULT_SEEDS) ? seed + 1 : seed;
+    return setting("RUNS", (uint64_t)sized_if_sanitized(20, RUNS));
 }
 
 static bool run_one(struct power_run_options opt, struct power_run_figures *figures)
 {
     char message[1024];
-    const char *only = getenv("POWER_SEED");
-    if (only) {
+    if (runs() == 1) {
         opt.log = stderr;
         opt.keep = getenv("POWER_KEEP");
     }
     if (power_run(&opt, figures, message, sizeof message))
         return true;
-    print_error("POWER_SEED=%llu: %s\n", (unsigned long long)opt.seed, message);
+    print_error("SEED=%llu RUNS=1: %s\n", (unsigned long long)opt.seed, message);
     return false;
 }
 
@@ -204,14 +198,13 @@ static void test_cuts(void **state)
     (void)state;
     struct power_run_figures f = {0};
     int failed = 0;
-    uint64_t seed, end = seeds(1, &seed);
-    for (; seed < end; seed++)
+    for (uint64_t seed = setting("SEED", 1), end = seed + runs(); seed < end; seed++)
         failed += !run_one((struct power_run_options){.seed = seed, .lives = LIVES}, &f);
     print_figures(&f);
     assert_int_equal(failed, 0);
-    assert_true(getenv("POWER_SEED") || (f.kept_pending > 100 && f.lost_pending > 100));
-    assert_true(getenv("POWER_SEED") || f.several > 0);
-    assert_true(getenv("POWER_SEED") || (f.to_dense && f.to_tsm && f.dense_lives && f.lifts));
+    assert_true(runs() < RUNS || (f.kept_pending > 100 && f.lost_pending > 100));
+    assert_true(runs() < RUNS || f.several > 0);
+    assert_true(runs() < RUNS || (f.to_dense && f.to_tsm && f.dense_lives && f.lifts));
 }
 
 /* One call fails, or that one and all that follow; then the power goes or not, and the next writer
@@ -221,8 +214,8 @@ static void test_failures(void **state)
     (void)state;
     struct power_run_figures f = {0};
     int failed = 0;
-    uint64_t seed, end = seeds(POWER_FAULT_SEEDS, &seed);
-    for (; seed < end; seed++) {
+    for (uint64_t seed = setting("SEED", POWER_FAULT_SEEDS), end = seed + runs(); seed < end;
+         seed++) {
         struct power_run_options opt = {
             .seed = seed, .lives = LIVES, .error = seed & 1 ? EIO : ENOSPC, .for_good = seed & 2};
         failed += !run_one(opt, &f);

@@ -1,5 +1,5 @@
 /* tests/unit/test_print.c: a statement that is printed and parsed again has the same tree. The
- * statements are drawn from a grammar; TSM_SEED chooses others. */
+ * statements are drawn from a grammar; SEED chooses others. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +11,7 @@
 
 #include "base/num.h"
 #include "influxql/parser.h"
+#include "settings.h"
 
 enum { STATEMENTS = 30000, DEEPEST = 9, KINDS = TSM_STATEMENT_DROP_FIELD + 1 };
 
@@ -277,10 +278,9 @@ static void every_statement_keeps_its_tree(void **state)
         {TSM_STR("whole"), TSM_TOK_NUMBER, TSM_STR("3")},
     };
     struct tsm_bindings bindings = {values, sizeof values / sizeof *values};
-    const char *seed = getenv("TSM_SEED");
     unsigned checked[KINDS] = {0}, valid = 0;
     (void)state;
-    srand48(seed ? strtol(seed, NULL, 10) : 1);
+    srand48((long)first_seed());
     for (int i = 0; i < STATEMENTS; i++) {
         struct tsm_buf text = {0};
         struct tsm_ast ast;

@@ -9,15 +9,10 @@
 #include <cmocka.h>
 
 #include "raft_world.h"
+#include "settings.h"
 #include "base/banned.h"
 
 enum { RUNS = 100 };
-
-static uint64_t setting(const char *name, uint64_t otherwise)
-{
-    const char *text = getenv(name);
-    return text ? strtoull(text, NULL, 10) : otherwise;
-}
 
 static void run_all(unsigned members)
 {

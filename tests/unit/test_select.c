@@ -1,7 +1,7 @@
 /*
  * test_select.c: SELECT against what influxd answered (the files below, each a database): each case
  * with one thread and with three, and with memory for a few rows at a time, which must not change
- * the answer.
+ * the answer. In the suite "sanitized" the cases take these ways in turn.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -22,6 +22,7 @@
 #include "format/line.h"
 #include "query/query.h"
 #include "query_cases.h"
+#include "settings.h"
 #include "store/engine/engine.h"
 
 static struct file {
@@ -206,7 +207,8 @@ static void test_case(void **state)
                 {2, 300 << 10, NEAR},
                 {1, 64 << 20, FAR},
                 {1, 64 << 20, BY_MEASUREMENT}};
-    for (size_t i = 0; i < sizeof runs / sizeof *runs; i++) {
+    size_t n = sizeof runs / sizeof *runs, step = (size_t)sized_if_sanitized((int)n, 1);
+    for (size_t i = (size_t)(c - cases) % step; i < n; i += step) {
         char *got = answer_from(c->file->database, c->query, runs[i].jobs, runs[i].memory,
                                 runs[i].place);
         assert_answer(got, want);

@@ -15,6 +15,7 @@
 #include "fenced.h"
 #include "query/query.h"
 #include "result/cell_text.h"
+#include "settings.h"
 #include "strategies.h"
 
 enum { HOSTS = 3, STEPS = 6000 }; /* they reach into three shards */
@@ -336,9 +337,9 @@ static void compare_sorted(void)
 
 static void compare_some(void)
 {
-    for (int i = 0; i < 100; i++)
+    for (int i = 0; i < sized_if_sanitized(20, 100); i++)
         compare_one();
-    for (int i = 0; i < 50; i++)
+    for (int i = 0; i < sized_if_sanitized(10, 50); i++)
         compare_sorted();
 }
 
@@ -378,8 +379,8 @@ static void equal_values_keep_their_order(void **state)
             tsm_buf_printf(&text, " %lld\n", time_at(step));
         }
     write_lines(text);
-    for (int i = 0; i < 400; i++) {
-        if (i == 100)
+    for (int i = 0, n = sized_if_sanitized(80, 400); i < n; i++) {
+        if (i == n / 4)
             flush();
         compare_sorted();
     }
@@ -492,7 +493,7 @@ static void compare_wide_calls(int condition, bool last)
 static void compare_wide(void)
 {
     for (int c = 0; c < (int)(sizeof wide_conditions / sizeof *wide_conditions); c++) {
-        for (int i = 0; i < 8; i++)
+        for (int i = 0; i < sized_if_sanitized(2, 8); i++)
             compare_wide_rows(c);
         compare_wide_calls(c, false);
         compare_wide_calls(c, true);
@@ -729,14 +730,14 @@ static void compare_with_dead(void)
 
 static void dead_series_change_no_answer(void **state)
 {
-    const char *more = getenv("MODEL_STEPS");
+    uint64_t steps = setting("MODEL_STEPS", (uint64_t)sized_if_sanitized(30, 150));
     (void)state;
     for (int step = 0; step < STEPS; step += 1000) {
         write_pods(step, step + 1000);
         flush();
     }
     for (int round = 0; round < 4; round++) {
-        for (int i = 0; i < (more ? strtol(more, NULL, 10) : 150); i++)
+        for (uint64_t i = 0; i < steps; i++)
             compare_with_dead();
         if (round == 1)
             delete_steps("m,pod=1", 1000, 4500);
@@ -791,7 +792,7 @@ static int create_database(void *ctx, struct tsm_meta *m, struct tsm_err *e)
 
 static int setup(void **state)
 {
-    seed = 30;
+    seed = first_seed() + 29;
     if (make_temp(state))
         return -1;
     struct tsm_engine_options opt = engine_options();

@@ -2,8 +2,9 @@
  * A whole group in simulated trouble, or two of them with two proxies in front (CLUSTER=1). Prints
  * TAP. An argument names one part: groups, clusters, disks or sabotage.
  *
- * SEED, RUNS, MEMBERS: other runs than those of `make test-all`; a failed run prints the command
- * that repeats it. TALK=1: the members print what they tell the administrator, and how they are.
+ * SEED: the first seed. Without an argument it asks for RUNS runs with MEMBERS members instead of
+ * the parts. A failed run prints the command that repeats it, which belongs in findings.txt.
+ * TALK=1: the members print what they tell the administrator, and how they are.
  * SABOTAGE: a number of enum sabotage. DAMAGE=1: files are damaged, and disks rolled back.
  */
 #include <inttypes.h>
@@ -14,6 +15,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "settings.h"
 #include "world.h"
 
 /* Of CPU time: a run never waits, but make torture gives it only what other steps leave. */
@@ -21,12 +23,6 @@ enum { HANGS_SECONDS = 120 };
 
 static char command[200]; /* repeats the present run */
 static unsigned tests, failed;
-
-static uint64_t setting(const char *name, uint64_t otherwise)
-{
-    const char *text = getenv(name);
-    return text ? strtoull(text, NULL, 10) : otherwise;
-}
 
 static void on_signal(int number)
 {
@@ -56,12 +52,6 @@ static void run_one(uint64_t seed, struct world_options opt, struct world_result
     world_run(&opt, r);
 }
 
-static void add_up(struct world_result *sum, const struct world_result *r)
-{
-    for (size_t i = 0; i < WORLD_COUNTS; i++)
-        sum->counts[i] += r->counts[i];
-}
-
 static void print_counts(uint64_t runs, const struct world_result *r)
 {
     printf("# %" PRIu64 " runs:", runs);
@@ -70,7 +60,7 @@ static void print_counts(uint64_t runs, const struct world_result *r)
     printf("\n");
 }
 
-static void agree(unsigned groups, unsigned members, uint64_t runs, bool damages)
+static void agree(uint64_t first, unsigned groups, unsigned members, uint64_t runs, bool damages)
 {
     struct world_options opt = {.groups = groups,
                                 .members = members,
@@ -78,10 +68,11 @@ static void agree(unsigned groups, unsigned members, uint64_t runs, bool damages
                                 .sabotage = (enum sabotage)setting("SABOTAGE", HONEST)};
     struct world_result r, sum = {0};
     char name[60];
-    uint64_t first = setting("SEED", 1), faults = 0;
+    uint64_t faults = 0;
     for (uint64_t seed = first; seed < first + runs; seed++) {
         run_one(seed, opt, &r);
-        add_up(&sum, &r);
+        for (size_t i = 0; i < WORLD_COUNTS; i++)
+            sum.counts[i] += r.counts[i];
         if (!r.fault[0])
             continue;
         faults++;
@@ -95,8 +86,28 @@ static void agree(unsigned groups, unsigned members, uint64_t runs, bool damages
     end_test(!faults, name);
 }
 
-/* Some run notices what the program does wrong. */
-static void notice(enum sabotage sabotage, unsigned groups, const char *what)
+/* Runs the findings that belong to a part. */
+static void replay(const char *part)
+{
+    char line[200];
+    unsigned seed, cluster, members, damages;
+    FILE *f = fopen("tests/world/findings.txt", "r");
+    while (f && fgets(line, sizeof line, f)) {
+        if (strchr("#\n", line[0]))
+            continue;
+        if (sscanf(line, "SEED=%u RUNS=1 CLUSTER=%u MEMBERS=%u DAMAGE=%u", &seed, &cluster,
+                   &members, &damages) != 4)
+            end_test(false, "each line of tests/world/findings.txt is a run");
+        else if (strcmp(part, damages ? "disks" : cluster ? "clusters" : "groups") == 0)
+            agree(seed, cluster ? 2 : 1, members, 1, damages);
+    }
+    if (!f || fclose(f))
+        end_test(false, "tests/world/findings.txt is readable");
+}
+
+/* Some run notices what the program does wrong. The search begins with the seed `likely`, which
+ * only saves time: if a change has spoilt it, put the printed one in its place. */
+static void notice(enum sabotage sabotage, unsigned groups, uint64_t likely, const char *what)
 {
     enum { MOST = 200 };
     struct world_options opt = {.groups = groups,
@@ -105,8 +116,10 @@ static void notice(enum sabotage sabotage, unsigned groups, const char *what)
                                 .damages = sabotage == BELIEVES_SIZES};
     struct world_result r = {0};
     uint64_t seed = 0;
-    while (!r.fault[0] && seed < MOST)
-        run_one(++seed, opt, &r);
+    for (uint64_t i = 0; i < MOST && !r.fault[0]; i++) {
+        seed = (likely - 1 + i) % MOST + 1;
+        run_one(seed, opt, &r);
+    }
     printf("# run %" PRIu64 ": %s\n", seed, r.fault);
     end_test(r.fault[0], what);
 }
@@ -116,10 +129,11 @@ int main(int argc, char **argv)
     signal(SIGSEGV, on_signal);
     signal(SIGABRT, on_signal);
     signal(SIGPROF, on_signal);
-    if (getenv("SEED")) {
+    uint64_t seed = setting("SEED", 1);
+    if (argc < 2 && getenv("SEED")) {
         printf("1..1\n");
-        agree(setting("CLUSTER", 0) ? 2 : 1, (unsigned)setting("MEMBERS", 3), setting("RUNS", 1),
-              setting("DAMAGE", 0));
+        agree(seed, setting("CLUSTER", 0) ? 2 : 1, (unsigned)setting("MEMBERS", 3),
+              setting("RUNS", 1), setting("DAMAGE", 0));
         return failed > 0;
     }
 #if defined __SANITIZE_ADDRESS__ || defined __SANITIZE_THREAD__
@@ -128,26 +142,29 @@ int main(int argc, char **argv)
     return 0;
 #endif
     if (argc < 2 || strcmp(argv[1], "groups") == 0) {
-        agree(1, 3, 100, false);
-        agree(1, 5, 20, false);
+        replay("groups");
+        agree(seed, 1, 3, sized(25, 100), false);
+        agree(seed, 1, 5, sized(5, 20), false);
     }
     if (argc < 2 || strcmp(argv[1], "clusters") == 0) {
-        agree(2, 3, 30, false);
+        replay("clusters");
+        agree(seed, 2, 3, sized(8, 30), false);
     }
     if (argc < 2 || strcmp(argv[1], "disks") == 0) {
-        agree(1, 3, 20, true);
-        agree(1, 5, 4, true);
-        agree(2, 3, 4, true);
+        replay("disks");
+        agree(seed, 1, 3, sized(8, 20), true);
+        agree(seed, 1, 5, sized(2, 4), true);
+        agree(seed, 2, 3, sized(2, 4), true);
     }
     if (argc < 2 || strcmp(argv[1], "sabotage") == 0) {
-        notice(NO_FSYNC, 1, "disks that lie are noticed");
-        notice(FORGETS_VOTES, 1, "forgotten votes are noticed");
-        notice(IGNORES_TERMS, 1, "a leader that ignores terms is noticed");
-        notice(READS_AT_ONCE, 1, "outdated reads are noticed");
-        notice(APPLIES_TWICE, 1, "a write that comes twice is noticed");
-        notice(FORGETS_SENDERS, 2, "a write that a proxy sends twice is noticed");
-        notice(LOSES_WRITES, 1, "a write that is missing on one member is noticed");
-        notice(BELIEVES_SIZES, 1, "digests that are not compared are noticed");
+        notice(NO_FSYNC, 1, 1, "disks that lie are noticed");
+        notice(FORGETS_VOTES, 1, 4, "forgotten votes are noticed");
+        notice(IGNORES_TERMS, 1, 12, "a leader that ignores terms is noticed");
+        notice(READS_AT_ONCE, 1, 1, "outdated reads are noticed");
+        notice(APPLIES_TWICE, 1, 1, "a write that comes twice is noticed");
+        notice(FORGETS_SENDERS, 2, 1, "a write that a proxy sends twice is noticed");
+        notice(LOSES_WRITES, 1, 1, "a write that is missing on one member is noticed");
+        notice(BELIEVES_SIZES, 1, 1, "digests that are not compared are noticed");
     }
     printf("1..%u\n", tests);
     return failed > 0 || !tests;
