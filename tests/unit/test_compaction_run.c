@@ -674,9 +674,7 @@ static void too_many_blocks_of_one_key(void **state)
             put(f, K, TSM_INTEGER, (k + i * 33000) * 500, 1, 500, 0);
         end_file(f);
     }
-    bool compares = sized_if_sanitized(false, true); /* 33 million values */
-    if (compares)
-        read_content(temp_dir, &before);
+    read_content(temp_dir, &before);
     struct tsm_compaction_figures f = merge(A "," B, OUT);
     assert_figures(f, 66000, 0, 0, 33000000, 0, 0);
     assert_int_equal(f.outputs, 2);
@@ -684,8 +682,7 @@ static void too_many_blocks_of_one_key(void **state)
     struct tsm_reader *r = open_output("000000001-000000003");
     assert_int_equal(tsm_reader_entries(r, 0), 66000 - TSM_MAX_ENTRIES);
     tsm_reader_close(r);
-    if (compares)
-        assert_content(temp_dir, &before);
+    assert_content(temp_dir, &before);
     tsm_buf_release(&before);
 }
 
@@ -715,7 +712,6 @@ static void check_outputs(size_t n, uint64_t max_size)
 
 static void large_outputs_become_several_files(void **state)
 {
-    (void)state;
     int several = 0, n = sized_if_sanitized(24, 100);
     for (int i = 0; i < n; i++) {
         char inputs[500];
