@@ -132,3 +132,13 @@ crash() {
     local n
     for n; do stop "$n" KILL; done
 }
+
+# json FIELD: of the summary in $stderr.
+json() {
+    grep '^{' <<<"$stderr" | jq -r ".$1"
+}
+
+# Everything that is stored, in order.
+stored() {
+    tsm-inspect export -b "${1:-db}" data | grep -v '^#' | sort
+}

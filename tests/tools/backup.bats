@@ -5,11 +5,6 @@ bats_require_minimum_version 1.5.0
 load pool
 load ../lib/servers
 
-second() {
-    mkdir -p second
-    tsm-ship --to "file://$PWD/second" "$@"
-}
-
 # Makes each kind of backup beside the daemon, and restores it when the pool has gone.
 all_kinds() {
     "$@" tsm-cluster -d data backup saved

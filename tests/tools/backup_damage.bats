@@ -6,11 +6,6 @@ load pool
 
 shard=data/data/db/autogen/1
 
-second() {
-    mkdir -p second
-    tsm-ship --to "file://$PWD/second" "$@"
-}
-
 # ends STATUS TEXT COMMAND…
 ends() {
     run "-$1" "${@:3}"

@@ -28,10 +28,6 @@ load() {
     rows=$(sed -n 's/.*"rows":\([0-9]*\),.*/\1/p' <<<"$stderr")
 }
 
-stored() {
-    tsm-inspect export -b db data | grep -v '^#' | sort
-}
-
 # place FILE: offset and lines
 place() {
     awk -F '\t' -v path="$here/$1" '$6 == path {print $1, $3}' cp

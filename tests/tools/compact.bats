@@ -50,10 +50,6 @@ names() {
     (cd "${1:-$shard}" && ls -- *.tsm)
 }
 
-json() {
-    grep '^{' <<<"$stderr" | jq -r ".$1"
-}
-
 @test "level 1 becomes level 2, late points go where they belong, and the answers stay the same" {
     files 4
     before=$(stored)

@@ -16,10 +16,6 @@ table() {
     echo "$status: $output"
 }
 
-stored() {
-    tsm-inspect export -b "${1:-db}" data | grep -v '^#' | sort
-}
-
 has_rows() {
     [ "$(stored | wc -l)" -eq "$1" ]
 }

@@ -19,19 +19,9 @@ ingest() {
     tsm-ingest -b db "$@"
 }
 
-# Everything that is stored, in order.
-stored() {
-    tsm-inspect export -b "${1:-db}" data | grep -v '^#' | sort
-}
-
 # lines N [FIRST]: N lines of one series, a second apart.
 lines() {
     awk -v n="$1" -v from="${2:-0}" 'BEGIN {for (i = 0; i < n; i++) printf "m,host=a v=%d %d000000000\n", from + i, 1600000000 + from + i}'
-}
-
-# json FIELD: of the summary in $stderr.
-json() {
-    grep '^{' <<<"$stderr" | jq -r ".$1"
 }
 
 # bats test_tags=quick

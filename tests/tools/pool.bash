@@ -82,3 +82,8 @@ need_odd_disk() {
     export ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0
     odd=(env "LD_PRELOAD=$PWD/odd_disk.so")
 }
+
+second() {
+    mkdir -p second
+    tsm-ship --to "file://$PWD/second" "$@"
+}

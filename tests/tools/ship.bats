@@ -11,20 +11,8 @@ setup() {
     prepare
 }
 
-# rows FIRST N: points that do not compress, as a file of each shard.
-rows() {
-    awk -v from="$1" -v n="$2" 'BEGIN {srand(from); for (i = from; i < from + n; i++)
-        printf "m,host=h%d x=%.16f %d000000000\n", i % 5, rand(), 1600000000 + i * 60}' | tsm-ingest -q -d data -b db
-}
-
 has_files() {
     [ "$(objects | grep -c 'tsm$')" -ge "$1" ]
-}
-
-same() {
-    run tsm-inspect diff --header "$1" "$2"
-    echo "$output"
-    [ "$status" -eq 0 ]
 }
 
 # Everything that a pool can do; $1 is s3 or folder.

@@ -26,18 +26,6 @@ pool() {
     echo "$text"
 }
 
-# rows FIRST N: points that do not compress.
-rows() {
-    awk -v from="$1" -v n="$2" 'BEGIN {srand(from); for (i = from; i < from + n; i++)
-        printf "m,host=h%d x=%.16f %d000000000\n", i % 5, rand(), 1600000000 + i * 60}' | tsm-ingest -q -d data -b db
-}
-
-same() {
-    run tsm-inspect diff --header "$1" "$2"
-    echo "$output"
-    [ "$status" -eq 0 ]
-}
-
 # bats test_tags=quick
 @test "a store takes objects, gives them back whole and in parts, and forgets them" {
     start 0

@@ -52,10 +52,6 @@ lines() {
     awk -v n="$1" -v from="${2:-0}" 'BEGIN {for (i = 0; i < n; i++) printf "m,host=a v=%d %d000000000\n", from + i, 1600000000 + from + i}'
 }
 
-stored() {
-    tsm-inspect export -b db data | grep -v '^#' | sort
-}
-
 segments() {
     find data/wal -name '*.log' | wc -l
 }

@@ -60,6 +60,14 @@ objects() {
     find objects/pool -name xl.meta -printf '/%P\n' | sed 's|/xl.meta$||' | sort
 }
 
-json() {
-    grep '^{' <<<"$stderr" | jq -r ".$1"
+# rows FIRST N: points that do not compress, as a file of each shard.
+rows() {
+    awk -v from="$1" -v n="$2" 'BEGIN {srand(from); for (i = from; i < from + n; i++)
+        printf "m,host=h%d x=%.16f %d000000000\n", i % 5, rand(), 1600000000 + i * 60}' | tsm-ingest -q -d data -b db
+}
+
+same() {
+    run tsm-inspect diff --header "$1" "$2"
+    echo "$output"
+    [ "$status" -eq 0 ]
 }
