@@ -20,16 +20,19 @@ static struct tsm_cluster cluster = {.common = {.data = "./tsm-data"}, .format =
 static const struct tsm_option options[] = {
     TSM_OPT_DATA(&cluster.common),
     TSM_OPT_HOST(&cluster.common),
-    TSM_OPT_USER(&cluster.common),
-    TSM_OPT_CA_FILE(&cluster.common),
-    TSM_OPT_INSECURE(&cluster.common),
-    {'n', "dry-run", TSM_OPT_FLAG, NULL, "only say what would be done", NULL, NULL,
-     &cluster.dry_run},
+    TSM_OPT_USER(&cluster.common, "except recover: "),
+    TSM_OPT_CA_FILE(&cluster.common, "except recover: "),
+    TSM_OPT_INSECURE(&cluster.common, "except recover: "),
+    {'n', "dry-run", TSM_OPT_FLAG, NULL,
+     "except status, wait, groups, measurements, credentials: only say what would be done", NULL,
+     NULL, &cluster.dry_run},
     {0, "timeout", TSM_OPT_DURATION, "TIME",
-     "give up after this time (default 20s; replace: 1h; scrub: none)", "1s..", NULL,
-     &cluster.timeout},
-    {'f', "format", TSM_OPT_CHOICE, "FORMAT", "status, measurements: table or json (default table)",
-     "table json", NULL, &cluster.format},
+     "except status, recover, groups, place, strays, forget: "
+     "give up after this time (default 20s; replace: 1h; scrub: none)",
+     "1s..", NULL, &cluster.timeout},
+    {'f', "format", TSM_OPT_CHOICE, "FORMAT",
+     "status, measurements, strays, credentials: table or json (default table)", "table json", NULL,
+     &cluster.format},
     {0, "voters", TSM_OPT_COUNT, "N", "wait: until N voters are ready", "1..", NULL,
      &cluster.voters},
     {0, "groups", TSM_OPT_COUNT, "N", "wait: until the map has N groups", "1..", NULL,
@@ -38,8 +41,9 @@ static const struct tsm_option options[] = {
      NULL, &cluster.by},
     {0, "parts", TSM_OPT_COUNT, "N", "move: only N of the 64 parts of a split measurement", "1..64",
      NULL, &cluster.parts},
-    {0, "io-limit", TSM_OPT_SIZE, "SIZE", "move, drain: copy at most SIZE per second", "0, 1K..",
-     NULL, &cluster.io_limit},
+    {0, "io-limit", TSM_OPT_SIZE, "SIZE",
+     "move, drain, backup, restore: copy at most SIZE per second", "0, 1K..", NULL,
+     &cluster.io_limit},
     {0, "cancel", TSM_OPT_FLAG, NULL, "drain: let the group take measurements again", NULL, NULL,
      &cluster.cancel},
     {0, "references", TSM_OPT_FLAG, NULL, "backup, restore: leave evicted files in their pool",
@@ -202,6 +206,7 @@ int main(int argc, char **argv)
         cluster.common.data = tsm_foreign_follow(&program, cluster.common.data);
     tsm_foreign_refuse(&program, cluster.common.host ? NULL : cluster.common.data);
     tsm_keep_prepare(&program, &cluster.keep, command->run == tsm_cluster_backup);
+    tsm_options_warn_unused(&program, command->name);
     if (command->run == restore ||
         (command->run == tsm_cluster_backup &&
          tsm_generations_refuse(&tsm_fs_posix, argv[first], &err) == TSM_OK))

@@ -42,18 +42,19 @@ static const struct tsm_option options[] = {
     {0, "run", TSM_OPT_STRING, "FILE", "run the compactions of a plan; - is stdin", NULL, NULL,
      &compact.run},
     {0, "sections", TSM_OPT_FLAG, NULL,
-     "only rewrite files without summaries of their blocks or a list of their keys", NULL, NULL,
-     &compact.sections},
+     "except --run: only rewrite files without summaries of their blocks or a list of their keys",
+     NULL, NULL, &compact.sections},
     TSM_OPT_DENSE(&compact.dense_option),
     {0, "level", TSM_OPT_COUNT, "N", "make no file above this level", "0, 2..999999998", NULL,
      &compact.level},
     {0, "cold", TSM_OPT_DURATION, "DURATION",
-     "compact a shard completely after this time without new files (default 4h; 0: at once)", NULL,
-     NULL, &compact.cold},
+     "except --run: compact a shard completely after this time without new files (default 4h; 0: "
+     "at once)",
+     NULL, NULL, &compact.cold},
     {0, "max-file", TSM_OPT_SIZE, "SIZE", "make no file larger than this (default 2G)", "4K..2G",
      NULL, &compact.max_file},
-    {0, "io-limit", TSM_OPT_SIZE, "SIZE", "write at most SIZE per second", "0, 1K..", NULL,
-     &compact.io_limit},
+    {0, "io-limit", TSM_OPT_SIZE, "SIZE", "except --plan: write at most SIZE per second", "0, 1K..",
+     NULL, &compact.io_limit},
     {0, "max-time", TSM_OPT_DURATION, "DURATION",
      "stop after this time; an unfinished compaction changes nothing", NULL, NULL,
      &compact.max_time},
@@ -65,7 +66,7 @@ static const struct tsm_option options[] = {
     TSM_OPT_CONFIG(&compact.common),
     TSM_OPT_JOBS(&compact.common),
     TSM_OPT_MEMORY(&compact.common, "32M.."),
-    TSM_OPT_SUMMARY(&compact.common),
+    TSM_OPT_SUMMARY(&compact.common, "except --plan: "),
     TSM_OPT_QUIET(&compact.common),
     TSM_OPT_VERBOSE(&compact.common),
 };
@@ -106,6 +107,7 @@ int main(int argc, char **argv)
         tsm_usage(&program, "unexpected operand '%s'", argv[first]);
     if (compact.plan && compact.run)
         tsm_usage(&program, "options --plan and --run exclude each other");
+    tsm_options_warn_unused(&program, compact.run ? "run" : compact.plan ? "plan" : "compact");
     compact.common.data = tsm_foreign_follow(&program, compact.common.data);
     if (!compact.common.quiet)
         tsm_warn_env_filters(&program, &compact.common.data, 1);

@@ -25,34 +25,38 @@ static struct tsm_progress progress;
 static const struct tsm_option options[] = {
     TSM_OPT_DATA(&common),
     TSM_OPT_DB(&common),
-    {'p', "rp", TSM_OPT_STRING, "NAME", "only this retention policy (default: all)", NULL, NULL,
-     &common.rp},
+    {'p', "rp", TSM_OPT_STRING, "NAME", "except undo: only this retention policy (default: all)",
+     NULL, NULL, &common.rp},
     TSM_OPT_HOST(&common),
     TSM_OPT_USER(&common),
     TSM_OPT_CA_FILE(&common),
     TSM_OPT_INSECURE(&common),
     TSM_OPT_TIMEOUT(&common),
-    {0, "where", TSM_OPT_STRING, "CONDITION", "only points with these tags, fields and times", NULL,
-     NULL, &request.where},
+    {0, "where", TSM_OPT_STRING, "CONDITION",
+     "except undo: only points with these tags, fields and times", NULL, NULL, &request.where},
     {0, "by", TSM_OPT_STRING, "INTERVAL", "shift-time: how far, e.g. -1h", NULL, NULL, &request.by},
     {'n', "dry-run", TSM_OPT_FLAG, NULL, "print counts and sample lines, and change nothing", NULL,
      NULL, &settings.dry_run},
-    {0, "save", TSM_OPT_STRING, "FILE", "file for the old points (default: in the current folder)",
-     NULL, NULL, &settings.file},
+    {0, "save", TSM_OPT_STRING, "FILE",
+     "except undo: file for the old points (default: in the current folder)", NULL, NULL,
+     &settings.file},
     {0, "again", TSM_OPT_FLAG, NULL, "set-field: also apply the expression to its own results",
      NULL, NULL, &settings.again},
     {0, "ignore-deletes", TSM_OPT_FLAG, NULL, "convert: go on even if deleted values may come back",
      NULL, NULL, &settings.ignore_deletes},
     {0, "reserve", TSM_OPT_RESERVE, "SIZE",
-     "free space to leave on the disk, e.g. 1G or 10% (default 256M or 5%, whichever is less)",
+     "except undo: free space to leave on the disk, e.g. 1G or 10% (default 256M or 5%, whichever "
+     "is less)",
      NULL, NULL, &settings.reserve},
-    {0, "on-conflict", TSM_OPT_CHOICE, "WORD", "which of two values wins (default: refuse)",
+    {0, "on-conflict", TSM_OPT_CHOICE, "WORD",
+     "except delete-values, undo: which of two values wins (default: refuse)",
      "refuse source target", NULL, &request.on_conflict},
     {0, "on-invalid", TSM_OPT_CHOICE, "WORD",
-     "for values that do not convert or get no result (default: refuse)", "refuse drop keep", NULL,
-     &request.on_invalid},
+     "except delete-values, undo: for values that do not convert or get no result (default: "
+     "refuse)",
+     "refuse drop keep", NULL, &request.on_invalid},
     {0, "skip-expired", TSM_OPT_FLAG, NULL,
-     "leave values alone that are older than their policy allows", NULL, NULL,
+     "except undo: leave values alone that are older than their policy allows", NULL, NULL,
      &settings.skip_expired},
     TSM_OPT_POOL_CACHE(&common),
     TSM_OPT_JOBS(&common),
@@ -146,9 +150,6 @@ static int take_undo(struct tsm_err *err)
         tsm_usage(&program, "undo takes FILE");
     if (request.rp || is_named(&request.where) || is_named(&settings.file))
         tsm_usage(&program, "undo takes back a whole edit, so it has no --rp, --where or --save");
-    tsm_option_idle(&program, "on-conflict", "undo keeps newer values");
-    tsm_option_idle(&program, "on-invalid", "undo converts nothing");
-    tsm_option_idle(&program, "by", "undo takes it from the file");
     settings.file = request.words[1];
     int rc = tsm_edit_database(&settings, &name, err);
     const char *own = tsm_arena_str(&common.texts, tsm_buf_view(&name)).p;
@@ -157,6 +158,7 @@ static int take_undo(struct tsm_err *err)
         strcmp(own, request.database) != 0)
         tsm_usage(&program, "%s belongs to the database '%s'", settings.file, own);
     request.database = own;
+    tsm_options_warn_unused(&program, "undo");
     return rc;
 }
 
@@ -172,16 +174,13 @@ static int take_request(char **operands, struct tsm_err *err)
     settings.file = tsm_given(settings.file);
     if (!is_named(&request.by) && !is_command("shift-time"))
         request.by = NULL;
-    if (!is_command("set-field"))
-        tsm_option_idle(&program, "again", "only set-field has that guard");
-    if (!is_command("convert"))
-        tsm_option_idle(&program, "ignore-deletes", "only convert has that guard");
     if (is_undo())
         return take_undo(err);
     if (tsm_edit_check(&request, err) != TSM_OK)
         tsm_usage(&program, "%s", err->msg);
     if (!request.database)
         tsm_usage(&program, "no database given: use -b NAME");
+    tsm_options_warn_unused(&program, request.words[0]);
     return TSM_OK;
 }
 

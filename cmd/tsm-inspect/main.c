@@ -6,6 +6,7 @@
 #include "cli/away.h"
 #include "cli/foreign.h"
 #include "cli/env_filters.h"
+#include "cli/option_value.h"
 #include "store/disk/dir_state.h"
 #include "tsm-inspect/inspect.h"
 #include "cli/server.h"
@@ -19,10 +20,10 @@ static struct tsm_away away;
 static const struct tsm_option options[] = {
     TSM_OPT_DATA(&in.common),
     TSM_OPT_DB(&in.common),
-    TSM_OPT_USER(&in.common),
+    TSM_OPT_USER(&in.common, "export and diff: "),
     TSM_OPT_CA_FILE(&in.common),
-    TSM_OPT_INSECURE(&in.common),
-    TSM_OPT_TIMEOUT(&in.common),
+    TSM_OPT_INSECURE(&in.common, "export and diff: "),
+    TSM_OPT_TIMEOUT(&in.common, "export and diff: "),
     {'p', "rp", TSM_OPT_STRING, "NAME", "retention policy (default: all)", NULL, NULL,
      &in.common.rp},
     {'f', "format", TSM_OPT_CHOICE, "NAME",
@@ -54,7 +55,8 @@ static const struct tsm_option options[] = {
     {0, "top", TSM_OPT_COUNT, "N", "report: the length of each ranking (default 20)", "0..1000000",
      NULL, &in.top},
     {0, "skip-corrupt", TSM_OPT_FLAG, NULL,
-     "skip damaged data and report it; the exit status is still 5", NULL, NULL, &in.skip_corrupt},
+     "dump, export, report and diff: skip damaged data and report it; the exit status is still 5",
+     NULL, NULL, &in.skip_corrupt},
     {0, "pool", TSM_OPT_STRING, "URL", "verify and repair: current location of the backup's pool",
      NULL, NULL, &in.pool},
     TSM_OPT_POOL_CACHE(&in.common),
@@ -74,11 +76,11 @@ static const struct tsm_option options[] = {
     {0, "rename", TSM_OPT_SEVERAL, "BUCKET=DB",
      "restore: the database, or DB/POLICY, for a bucket of InfluxDB 2; may be repeated", NULL, NULL,
      &in.renames},
-    TSM_OPT_JOBS(&in.common),
+    TSM_OPT_JOBS(&in.common, "except dump: "),
     TSM_OPT_CONFIG(&in.common),
     TSM_OPT_SUMMARY(&in.common),
     TSM_OPT_QUIET(&in.common),
-    TSM_OPT_VERBOSE(&in.common),
+    TSM_OPT_VERBOSE(&in.common, "verify, export and report: "),
 };
 
 static const struct tsm_program program = {
@@ -136,37 +138,41 @@ static const struct command *find_command(const char *name)
     return NULL;
 }
 
-/* An option that the command does not have would otherwise be passed over in silence. In a
- * configuration file it may be meant for other commands and programs. */
-static void refuse(const struct command *c, const char *option, bool given, const char *owners)
+/* For these options a warning is not enough. In a configuration file they may be meant for other
+ * commands and programs. */
+static void refuse(const struct command *c, const char *option, bool given)
 {
-    if (given && !in.common.config && !strstr(owners, c->name))
-        tsm_usage(&program, "option --%s is for %s, not for %s", option, owners, c->name);
+    const struct tsm_option *o = tsm_option_find(&program, option);
+    struct tsm_str owners = tsm_option_commands(o);
+    if (given && !in.common.config && !tsm_option_applies(o, c->name))
+        tsm_usage(&program, "option --%s is for %.*s, not for %s", option, (int)owners.n, owners.p,
+                  c->name);
 }
 
 static void check_options(const struct command *c)
 {
-    refuse(c, "format", in.format, "dump, report and repair");
-    refuse(c, "blocks", in.blocks, "dump");
-    refuse(c, "origins", in.origins, "dump");
-    refuse(c, "series", in.series, "dump");
-    refuse(c, "summaries", in.summaries, "dump");
-    refuse(c, "start", in.start, "export");
-    refuse(c, "end", in.end, "export");
-    refuse(c, "influx", in.influx, "export");
-    refuse(c, "header", in.header, "export and diff");
-    refuse(c, "measurement", in.selection.measurement, "export and diff");
-    refuse(c, "where", in.selection.where, "export and diff");
-    refuse(c, "missing-only", in.missing_only, "diff");
-    refuse(c, "exit-status", in.exit_status, "diff");
-    refuse(c, "insecure", in.common.insecure, "export and diff");
-    refuse(c, "dry-run", in.dry_run, "repair and restore");
-    refuse(c, "from", in.from, "repair");
-    refuse(c, "accept-loss", in.accept_loss, "repair");
-    refuse(c, "rename", in.renames, "restore");
-    refuse(c, "incremental", in.incremental, "restore and verify");
-    refuse(c, "top", in.top, "report");
-    refuse(c, "skip-corrupt", in.skip_corrupt, "dump, export, report and diff");
+    refuse(c, "format", in.format);
+    refuse(c, "blocks", in.blocks);
+    refuse(c, "origins", in.origins);
+    refuse(c, "series", in.series);
+    refuse(c, "summaries", in.summaries);
+    refuse(c, "start", in.start);
+    refuse(c, "end", in.end);
+    refuse(c, "influx", in.influx);
+    refuse(c, "header", in.header);
+    refuse(c, "measurement", in.selection.measurement);
+    refuse(c, "where", in.selection.where);
+    refuse(c, "missing-only", in.missing_only);
+    refuse(c, "exit-status", in.exit_status);
+    refuse(c, "insecure", in.common.insecure);
+    refuse(c, "dry-run", in.dry_run);
+    refuse(c, "from", in.from);
+    refuse(c, "accept-loss", in.accept_loss);
+    refuse(c, "rename", in.renames);
+    refuse(c, "incremental", in.incremental);
+    refuse(c, "top", in.top);
+    refuse(c, "skip-corrupt", in.skip_corrupt);
+    tsm_options_warn_unused(&program, c->name);
 }
 
 int main(int argc, char **argv)

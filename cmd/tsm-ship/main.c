@@ -47,21 +47,24 @@ static const struct tsm_option options[] = {
      "also remove uploaded files from the disk; queries read them from the pool", NULL, NULL,
      &ship.evict},
     {0, "older-than", TSM_OPT_DURATION, "DURATION",
-     "evict only files whose points are all older (default 7d)", NULL, NULL, &ship.older_than},
+     "--evict: only files whose points are all older (default 7d)", NULL, NULL, &ship.older_than},
     {0, "grace", TSM_OPT_DURATION, "DURATION",
-     "keep evicted files for this time after a DROP or expiry (default 7d)", "0..", NULL,
-     &opt.grace},
+     "except --restore, --list, --waiting, --check, --fetch: "
+     "keep evicted files for this time after a DROP or expiry (default 7d)",
+     "0..", NULL, &opt.grace},
     {0, "waiting", TSM_OPT_FLAG, NULL, "print the evicted files that wait for their deletion", NULL,
      NULL, &opt.waiting},
     {0, "fetch", TSM_OPT_FLAG, NULL, "bring evicted files back", NULL, NULL, &opt.fetch},
-    {0, "newer-than", TSM_OPT_STRING, "TIME", "with --fetch: only files with points since then",
-     NULL, NULL, &ship.newer_than},
-    {0, "plan", TSM_OPT_FLAG, NULL, "print what would be done, a line for each file", NULL, NULL,
+    {0, "newer-than", TSM_OPT_STRING, "TIME", "--fetch: only files with points since then", NULL,
+     NULL, &ship.newer_than},
+    {0, "plan", TSM_OPT_FLAG, NULL,
+     "upload, --evict, --fetch: print what would be done, a line for each file", NULL, NULL,
      &ship.plan},
     {0, "run", TSM_OPT_STRING, "FILE", "do what the lines of a plan say; - is stdin", NULL, NULL,
      &ship.run},
-    {0, "take-over", TSM_OPT_FLAG, NULL, "make this directory the owner of the pool", NULL, NULL,
-     &ship.take_over},
+    {0, "take-over", TSM_OPT_FLAG, NULL,
+     "except --restore, --list, --waiting, --fetch: make this directory the owner of the pool",
+     NULL, NULL, &ship.take_over},
     {0, "backup", TSM_OPT_STRING, "NAME", "make a backup, or renew the one with this name", NULL,
      NULL, &opt.backup},
     TSM_OPT_KEEP(&ship.keep),
@@ -74,8 +77,9 @@ static const struct tsm_option options[] = {
     {0, "check", TSM_OPT_FLAG, NULL,
      "list files of the backups, and of -d, that are missing or damaged in the pool", NULL, NULL,
      &opt.check},
-    {0, "read", TSM_OPT_FLAG, NULL, "read every object: to check it, or to upload it again", NULL,
-     NULL, &ship.read},
+    {0, "read", TSM_OPT_FLAG, NULL,
+     "upload, --evict, --backup, --check: read every object, to check it, or to upload it again",
+     NULL, NULL, &ship.read},
     {0, "endpoint", TSM_OPT_STRING, "URL", "address of the object store (default: Amazon's)", NULL,
      "AWS_ENDPOINT_URL", &ship.to.endpoint},
     {0, "region", TSM_OPT_STRING, "NAME", "region of the bucket (default us-east-1)", NULL, NULL,
@@ -118,6 +122,20 @@ static const struct tsm_program program = {
     .noptions = sizeof options / sizeof *options,
     .common = &opt.common,
 };
+
+static const char *command_name(void)
+{
+    return opt.fetch     ? "fetch"
+           : ship.run    ? "run"
+           : opt.restore ? "restore"
+           : opt.forget  ? "forget"
+           : opt.list    ? "list"
+           : opt.waiting ? "waiting"
+           : opt.check   ? "check"
+           : opt.backup  ? "backup"
+           : ship.evict  ? "evict"
+                         : "upload";
+}
 
 static void check_options(void)
 {
@@ -268,6 +286,7 @@ int main(int argc, char **argv)
     opt.common.data = tsm_foreign_follow(&program, opt.common.data);
     check_options();
     tsm_keep_prepare(&program, &ship.keep, opt.backup);
+    tsm_options_warn_unused(&program, command_name());
     tsm_foreign_refuse(&program, opt.common.data);
     tsm_stop_on_signals(on_signal);
     signal(SIGPIPE, SIG_IGN); /* a reader of our messages may go away */

@@ -67,6 +67,36 @@ void tsm_option_idle(const struct tsm_program *p, const char *name, const char *
             tsm_complain(p, "warning: option --%s has no effect: %s", name, why);
 }
 
+struct tsm_str tsm_option_commands(const struct tsm_option *o)
+{
+    const char *at = o->help + (strncmp(o->help, "except ", 7) == 0 ? 7 : 0);
+    for (;; at += *at == ',' ? 2 : 5) {
+        at += strcspn(at, " ,:");
+        if (strncmp(at, ", ", 2) != 0 && strncmp(at, " and ", 5) != 0)
+            return tsm_str(o->help, *at == ':' ? (size_t)(at - o->help) : 0);
+    }
+}
+
+bool tsm_option_applies(const struct tsm_option *o, const char *command)
+{
+    struct tsm_str list = tsm_option_commands(o);
+    bool listed = false;
+    for (size_t at = 0, n; at < list.n; at += n) {
+        at += strspn(list.p + at, " ,-");
+        n = strcspn(list.p + at, " ,:");
+        listed |= tsm_str_eq(tsm_str(list.p + at, n), tsm_str_of(command));
+    }
+    return !list.n || listed != tsm_str_starts(list, TSM_STR("except "));
+}
+
+void tsm_options_warn_unused(const struct tsm_program *p, const char *command)
+{
+    for (size_t i = 0; i < p->noptions && i < TSM_OPTIONS_MAX; i++)
+        if (p->common->typed[i] && !tsm_option_applies(&p->options[i], command))
+            tsm_option_idle(p, p->options[i].name,
+                            tsm_arena_printf(&p->common->texts, "'%s' does not use it", command));
+}
+
 static void note_named(const struct tsm_program *p, const struct tsm_option *o)
 {
     if (o - p->options < TSM_OPTIONS_MAX)
@@ -318,6 +348,8 @@ static int parse_arguments(const struct tsm_program *p, int argc, char **argv,
             rc = *again ? tsm_option_add(o, text, &p->common->texts, err)
                         : tsm_option_set(o, text, err);
             *again = true;
+            if (o - p->options < TSM_OPTIONS_MAX)
+                p->common->typed[o - p->options] = true;
             note_named(p, o);
         } else if (c == OPT_HELP || c == 'h') {
             print_help(p);

@@ -40,7 +40,9 @@ struct tsm_option {
     const char *name; /* long name */
     enum tsm_option_kind kind;
     const char *argument; /* "DIR"; NULL for flags */
-    const char *help;     /* one line, lower case, no full stop */
+    /* One line, lower case, no full stop. In a program with commands it begins with those that use
+     * the option, unless all do: "dump, export and diff: …", or "except dump: …". */
+    const char *help;
     /* For CHOICE: the words it takes, as "csv json". For ADDRESS: words it takes besides an
      * address. For SIZE, COUNT and DURATION: the range, as "0..1024" or "0, 100ms..", and words
      * that stand for 0, as in "always, 0..". NULL: any value. */
@@ -66,10 +68,12 @@ struct tsm_common {
     /* For each row of the table: an argument or a variable gives it. The configuration file does
      * not count, as its keys may be meant for other programs. */
     bool named[TSM_OPTIONS_MAX];
+    bool typed[TSM_OPTIONS_MAX]; /* on the command line */
     bool given[TSM_OPTIONS_MAX]; /* in any way: it does not just have its default */
 };
 
-/* Rows for the standard options, so that they are the same in every program. */
+/* Rows for the standard options, so that they are the same in every program. An optional second
+ * argument begins the help, to name commands. */
 #define TSM_OPT_DATA(c)                                                                    \
     {                                                                                      \
         'd', "data", TSM_OPT_STRING, "DIR", "data directory", NULL, "TSM_DATA", &(c)->data \
@@ -89,22 +93,22 @@ struct tsm_common {
             "use a server instead of a directory: http://HOST:8086, https://HOST, unix:SOCKET", \
             NULL, "TSM_HOST", &(c)->host                                                        \
     }
-#define TSM_OPT_USER(c)                                                                     \
+#define TSM_OPT_USER(c, ...)                                                                \
     {                                                                                       \
         'u', "user", TSM_OPT_STRING, "NAME",                                                \
-            "user name for the server; the password is in $TSM_PASSWORD", NULL, "TSM_USER", \
-            &(c)->user                                                                      \
+            __VA_ARGS__ "user name for the server; the password is in $TSM_PASSWORD", NULL, \
+            "TSM_USER", &(c)->user                                                          \
     }
-#define TSM_OPT_INSECURE(c)                                                             \
-    {                                                                                   \
-        0, "insecure", TSM_OPT_FLAG, NULL, "https: accept any certificate", NULL, NULL, \
-            &(c)->insecure                                                              \
+#define TSM_OPT_INSECURE(c, ...)                                                                   \
+    {                                                                                              \
+        0, "insecure", TSM_OPT_FLAG, NULL, __VA_ARGS__ "accept any https certificate", NULL, NULL, \
+            &(c)->insecure                                                                         \
     }
-#define TSM_OPT_CA_FILE(c)                                                                     \
-    {                                                                                          \
-        0, "ca-file", TSM_OPT_STRING, "FILE",                                                  \
-            "https: trust these certificate authorities (PEM; default: $SSL_CERT_FILE)", NULL, \
-            NULL, &(c)->ca_file                                                                \
+#define TSM_OPT_CA_FILE(c, ...)                                                                   \
+    {                                                                                             \
+        0, "ca-file", TSM_OPT_STRING, "FILE",                                                     \
+            __VA_ARGS__ "trust these authorities for https (PEM; default: $SSL_CERT_FILE)", NULL, \
+            NULL, &(c)->ca_file                                                                   \
     }
 #define TSM_OPT_CONFIG(c)                                                                          \
     {                                                                                              \
@@ -117,10 +121,10 @@ struct tsm_common {
             "InfluxDB version whose columns, limits and reserved words apply (default 1.8)", \
             "1.8 1.12", NULL, &(c)->influxdb_version                                         \
     }
-#define TSM_OPT_JOBS(c)                                                                            \
-    {                                                                                              \
-        'j', "jobs", TSM_OPT_COUNT, "N", "worker threads (default: usable CPUs)", "0..1024", NULL, \
-            &(c)->jobs                                                                             \
+#define TSM_OPT_JOBS(c, ...)                                                                  \
+    {                                                                                         \
+        'j', "jobs", TSM_OPT_COUNT, "N", __VA_ARGS__ "worker threads (default: usable CPUs)", \
+            "0..1024", NULL, &(c)->jobs                                                       \
     }
 /* range: what the program needs at least, as "32M.." */
 #define TSM_OPT_MEMORY(c, range)                                                                   \
@@ -128,18 +132,20 @@ struct tsm_common {
         0, "memory", TSM_OPT_SIZE, "SIZE", "memory limit (default 512M; less on a small machine)", \
             range, NULL, &(c)->memory                                                              \
     }
-#define TSM_OPT_SUMMARY(c)                                                                        \
-    {                                                                                             \
-        0, "summary", TSM_OPT_CHOICE, "FORMAT",                                                   \
-            "print the statistics of the run on stderr, in one line", "json", NULL, &(c)->summary \
+#define TSM_OPT_SUMMARY(c, ...)                                                                 \
+    {                                                                                           \
+        0, "summary", TSM_OPT_CHOICE, "FORMAT",                                                 \
+            __VA_ARGS__ "print the statistics of the run on stderr, in one line", "json", NULL, \
+            &(c)->summary                                                                       \
     }
 #define TSM_OPT_QUIET(c)                                                                         \
     {                                                                                            \
         'q', "quiet", TSM_OPT_FLAG, NULL, "print only errors on stderr", NULL, NULL, &(c)->quiet \
     }
-#define TSM_OPT_VERBOSE(c)                                                                    \
-    {                                                                                         \
-        'v', "verbose", TSM_OPT_FLAG, NULL, "print more on stderr", NULL, NULL, &(c)->verbose \
+#define TSM_OPT_VERBOSE(c, ...)                                                             \
+    {                                                                                       \
+        'v', "verbose", TSM_OPT_FLAG, NULL, __VA_ARGS__ "print more on stderr", NULL, NULL, \
+            &(c)->verbose                                                                   \
     }
 
 struct tsm_program {
@@ -200,6 +206,12 @@ void tsm_usage(const struct tsm_program *p, const char *fmt, ...)
 /* For an option that cannot work here: if an argument or a variable gives it, prints "warning:
  * option --NAME has no effect: WHY", unless -q. */
 void tsm_option_idle(const struct tsm_program *p, const char *name, const char *why);
+/* The commands with which o's help begins, without the colon. Empty if all commands use o. */
+struct tsm_str tsm_option_commands(const struct tsm_option *o);
+/* A command that is itself an option, such as --fetch, is given without its dashes. */
+bool tsm_option_applies(const struct tsm_option *o, const char *command);
+/* Calls tsm_option_idle() for each option on the command line that does not apply to `command`. */
+void tsm_options_warn_unused(const struct tsm_program *p, const char *command);
 
 /* The value of a text option. NULL: it is not given, or empty, as in the example configurations. */
 static inline const char *tsm_given(const char *text)

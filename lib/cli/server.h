@@ -10,10 +10,11 @@
 #include "net/client/client.h"
 
 #define TSM_TIMEOUT_DEFAULT (5 * TSM_MINUTE)
-#define TSM_OPT_TIMEOUT(c)                                                                   \
-    {                                                                                        \
-        0, "timeout", TSM_OPT_DURATION, "INTERVAL",                                          \
-            "how long to wait for a silent server (default 5m)", "1s..", NULL, &(c)->timeout \
+#define TSM_OPT_TIMEOUT(c, ...)                                                            \
+    {                                                                                      \
+        0, "timeout", TSM_OPT_DURATION, "INTERVAL",                                        \
+            __VA_ARGS__ "how long to wait for a silent server (default 5m)", "1s..", NULL, \
+            &(c)->timeout                                                                  \
     }
 
 /* The credentials and TLS settings of the command line, without a URL. */

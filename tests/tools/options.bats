@@ -331,3 +331,29 @@ END
     run "$BUILD/tsm-query" -d nowhere -b -database x # it is the name of a database here
     [[ $output != *"unknown option"* ]]
 }
+
+@test "an option that the command does not use gets a warning, only on the command line" {
+    PATH=$BUILD:$PATH
+    cd "$BATS_TEST_TMPDIR"
+    tsm-ingest -q -d used -b db <<<'m v=1 1'
+    mkdir pool
+    # unused OPTIONS COMMAND…: it succeeds, and warns of just these.
+    unused() {
+        run -0 --separate-stderr "${@:2}"
+        [ "$(sed -n 's/.*warning: option --\(.*\) has no effect.*/\1/p' <<<"$stderr" | xargs)" = "$1" ]
+    }
+    unused 'format parts' tsm-cluster -d used -f json --parts 2 --timeout 1m --references backup a
+    unused take-over tsm-cluster --take-over --references restore a b
+    unused 'timeout jobs' tsm-inspect -j 1 --timeout 1m dump used
+    unused '' tsm-inspect -j 1 --timeout 1m diff used b
+    unused older-than tsm-ship -d used --to "file://$PWD/pool" --older-than 1d --grace 1d
+    unused '' tsm-ship -d used --to "file://$PWD/pool" --older-than 1d --evict --plan
+    unused grace tsm-ship --to "file://$PWD/pool" --grace 1d --list
+    unused cold tsm-compact -d used --cold 0 --level 2 --run /dev/null
+    unused again tsm-edit -d used -b db -n --again --on-conflict source rename-field m v w
+    echo 'parts: 2' >shared.yaml
+    TSM_CLUSTER_VOTERS=3 unused '' tsm-cluster -c shared.yaml -d used backup a
+    unused '' tsm-cluster -q --parts 2 -d used backup a
+    run -2 tsm-inspect verify --header used
+    [[ $output == *'--header is for export and diff, not for verify'* ]]
+}
