@@ -26,6 +26,7 @@ struct tsm_cluster {
     bool dry_run;
     bool take_over;             /* backup: may give up the files of another catalog */
     bool references;            /* backup, restore: evicted files stay in their pool */
+    bool skip_corrupt;          /* restore: takes what is intact */
     const char *pool;           /* restore: where that is now; or NULL */
     const char *group;          /* restore: its number; NULL: all */
     const char *by;             /* place: the tag that splits the measurement; or NULL */

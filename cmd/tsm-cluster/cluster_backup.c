@@ -6,6 +6,7 @@
 #include "backup/cluster.h"
 #include "backup/pin.h"
 #include "backup/renewal.h"
+#include "backup/rescue.h"
 #include "cli/server.h"
 #include "net/client/remote_copy.h"
 #include "tsm-cluster/cluster.h"
@@ -26,6 +27,7 @@ int tsm_cluster_begin_run(const struct tsm_cluster *c, struct tsm_backup_run *r,
     r->dry_run = c->dry_run;
     r->references = c->references;
     r->take_over = c->take_over;
+    r->rescue = c->skip_corrupt;
     r->fault = tsm_cluster_warn;
     r->ctx = (void *)c;
     return moved.url ? tsm_pool_open(&moved, &r->content.first, err) : TSM_OK;
@@ -40,7 +42,9 @@ void tsm_cluster_end_run(struct tsm_backup_run *r)
 static void tell(const struct tsm_cluster *c, const struct tsm_backup_run *r)
 {
     const char *to = c->shown ? c->shown : r->to;
-    if (c->dry_run)
+    if (r->rescue)
+        tsm_cluster_say(c, "%s: %" PRIu64 " files", to, r->files);
+    else if (c->dry_run)
         tsm_cluster_say(c, "%s: would have %" PRIu64 " files, %" PRIu64 " of them new (%.1f MB)",
                         to, r->files, r->copied, (double)r->copied_bytes / 1e6);
     else
@@ -252,6 +256,8 @@ int tsm_cluster_restore(struct tsm_cluster *c, struct tsm_err *err)
         rc = tsm_backup_restore(&r, err);
     if (r.done)
         tsm_cluster_tell_restored(c, &r);
+    else if (!r.rescue)
+        tsm_rescue_offer(rc, err);
     tsm_cluster_end_run(&r);
     return rc;
 }

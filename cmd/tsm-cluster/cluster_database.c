@@ -13,6 +13,7 @@
 #include "backup/borders.h"
 #include "backup/cluster.h"
 #include "backup/nested.h"
+#include "backup/rescue.h"
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cli/asker.h"
@@ -327,5 +328,5 @@ int tsm_cluster_restore_database(struct tsm_cluster *c, struct tsm_err *err)
     tsm_away_end(&r.away);
     tsm_buf_release(&r.text);
     tsm_points_release(&r.points);
-    return rc;
+    return tsm_rescue_offer(rc, err);
 }

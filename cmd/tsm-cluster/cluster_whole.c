@@ -8,6 +8,7 @@
 
 #include "backup/cluster.h"
 #include "backup/layout.h"
+#include "backup/rescue.h"
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
@@ -225,7 +226,14 @@ static int restore_group(struct tsm_cluster *c, const struct tsm_cluster_backup 
     int rc = tsm_cluster_begin_run(c, &r, err);
     if (rc == TSM_OK)
         rc = tsm_cluster_backup_restore(b, p, &r, err);
-    if (rc != TSM_OK && r.gaps) {
+    if (rc == TSM_ENOTFOUND && r.rescue && !c->group && !tsm_fs_exists(b->fs, p->folder)) {
+        tsm_err_set(gaps, TSM_ECORRUPT, "group %" PRIu64 " is lost, with all its points",
+                    p->number);
+        tsm_cluster_warn(c, gaps->msg);
+        tsm_cluster_end_run(&r);
+        return TSM_OK;
+    }
+    if (rc != TSM_OK && (r.gaps || (r.rescue && r.done))) {
         *gaps = *err;
         rc = TSM_OK;
     }
@@ -250,7 +258,7 @@ static int restore_all(struct tsm_cluster *c, struct tsm_cluster_backup *b, stru
     struct tsm_lock lock = {0};
     const char *to = c->operands[1];
     int rc = tsm_layout_check_new(b->fs, to, err);
-    if (rc == TSM_OK && !c->dry_run)
+    if (rc == TSM_OK && !c->dry_run && !c->skip_corrupt)
         rc = tsm_cluster_backup_check_restore(b, to, err);
     if (rc == TSM_OK && !c->dry_run)
         rc = tsm_layout_begin_restore(b->fs, to, &lock, err);
@@ -278,8 +286,15 @@ int tsm_cluster_restore_whole(struct tsm_cluster *c, struct tsm_err *err)
     struct tsm_cluster_backup b = {.fs = &tsm_fs_posix, .dir = c->operands[0]};
     struct tsm_err gaps = {0};
     int rc = tsm_cluster_backup_open(&b, err);
+    if (rc != TSM_OK && rc != TSM_ELOCKED && c->skip_corrupt) {
+        tsm_complain(c->program,
+                     "%s; the first group's map is taken, so measurements that moved during the "
+                     "backup may be strays",
+                     err->msg);
+        rc = tsm_cluster_backup_guess(&b, err);
+    }
     if (rc == TSM_OK)
         rc = c->group ? restore_one(c, &b, &gaps, err) : restore_all(c, &b, &gaps, err);
     tsm_cluster_backup_release(&b);
-    return conclude(rc, &gaps, err);
+    return conclude(c->skip_corrupt ? rc : tsm_rescue_offer(rc, err), &gaps, err);
 }

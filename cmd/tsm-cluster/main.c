@@ -48,6 +48,9 @@ static const struct tsm_option options[] = {
      &cluster.cancel},
     {0, "references", TSM_OPT_FLAG, NULL, "backup, restore: leave evicted files in their pool",
      NULL, NULL, &cluster.references},
+    {0, "skip-corrupt", TSM_OPT_FLAG, NULL,
+     "restore: take all that is intact, and name the rest; the exit status is still 5", NULL, NULL,
+     &cluster.skip_corrupt},
     {0, "take-over", TSM_OPT_FLAG, NULL,
      "backup: discard the backed-up files of a replaced data directory", NULL, NULL,
      &cluster.take_over},
@@ -120,6 +123,9 @@ static const struct tsm_program program = {
 
 static int restore(struct tsm_cluster *c, struct tsm_err *err)
 {
+    if (c->skip_corrupt && (c->noperands == 3 || c->references))
+        return tsm_err_set(err, TSM_EUSAGE,
+                           "--skip-corrupt needs 'restore BACKUP DIR', without --references");
     if (c->noperands == 3)
         return tsm_cluster_restore_database(c, err);
     return tsm_cluster_backup_is(&tsm_fs_posix, c->operands[0]) ? tsm_cluster_restore_whole(c, err)
@@ -211,6 +217,7 @@ int main(int argc, char **argv)
         (command->run == tsm_cluster_backup &&
          tsm_generations_refuse(&tsm_fs_posix, argv[first], &err) == TSM_OK))
         tsm_foreign_refuse(&program, argv[first]);
+    cluster.skip_corrupt &= command->run == restore && !cluster.dry_run;
     cluster.program = &program;
     cluster.operands = argv + first;
     int rc = spread_login(&cluster.common, &err);

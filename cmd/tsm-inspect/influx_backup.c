@@ -112,6 +112,14 @@ static void add_part(struct listing *l, const char *name, struct tsm_influx_part
     l->b->parts[l->b->n++] = part;
 }
 
+void tsm_influx_backup_add_gap(struct tsm_influx_backup *b, uint64_t shard)
+{
+    struct tsm_backup_file gap = {
+        .db = TSM_STR("?"), .rp = TSM_STR("?"), .shard = shard, .name = TSM_WHOLE_SHARD};
+    if (shard && !tsm_manifest_gap(&b->found, &gap))
+        tsm_manifest_add_gap(&b->found, &gap);
+}
+
 static int by_shard(const void *a, const void *b)
 {
     const struct tsm_influx_part *x = a, *y = b;
@@ -143,9 +151,11 @@ static int add_entry(struct listing *l, size_t manifest, const json_t *entry, bo
                                  from, is_shard ? "an entry of 'files'" : "'meta'",
                                  name ? "shardID" : "fileName");
     size_t i = find_name(l, name);
-    if (i == l->names.n)
+    if (i == l->names.n) {
+        tsm_influx_backup_add_gap(l->b, (uint64_t)shard);
         return tsm_verify_report(l->v, TSM_FINDING_FAULT, err, "%s/%s: is missing; %s lists it",
                                  l->dir, name, from);
+    }
     l->listed[i] = true;
     add_part(l, name, (struct tsm_influx_part){.shard = (uint64_t)shard, .backup = manifest});
     return TSM_OK;
@@ -199,6 +209,21 @@ static int report_unlisted(struct listing *l, size_t needed, struct tsm_err *err
     return rc;
 }
 
+/* After a fault, the names of the files stand in for their manifest. */
+static void take_unlisted(struct listing *l)
+{
+    for (size_t i = 0; i < l->names.n && l->b->rescue && l->v->stats.faults; i++) {
+        struct tsm_influx_part part = {.backup = i};
+        struct tsm_str s = tsm_str_of(l->names.names[i]);
+        const char *mark = is_portable_archive(s.p) ? ".s" : ".";
+        cut_end(&s, ".gz");
+        if (!l->listed[i] &&
+            (cut_end(&s, ".meta") || (cut_end(&s, ".tar") && cut_number(&s, mark, 1, &part.shard))))
+            add_part(l, s.p, part);
+    }
+    tsm_sort(l->b->parts, l->b->n, sizeof *l->b->parts, by_shard);
+}
+
 static int list_portable(struct listing *l, bool incremental, struct tsm_err *err)
 {
     int rc = TSM_OK;
@@ -208,8 +233,10 @@ static int list_portable(struct listing *l, bool incremental, struct tsm_err *er
             last = i;
             rc = add_manifest(l, i, err);
         }
-    tsm_sort(l->b->parts, l->b->n, sizeof *l->b->parts, by_shard);
-    return rc == TSM_OK ? report_unlisted(l, incremental ? 0 : last, err) : rc;
+    if (rc == TSM_OK)
+        rc = report_unlisted(l, incremental ? 0 : last, err);
+    take_unlisted(l);
+    return rc;
 }
 
 /* ---- InfluxDB 2 ------------------------------------------------------------------------------ */
@@ -283,6 +310,15 @@ static int list_buckets(struct listing *l, struct tsm_err *err)
                  : tsm_verify_failure(l->v, &failure, err);
         json_decref(manifest);
     }
+    if (rc == TSM_OK && l->b->buckets.n == 0 && l->b->rescue) {
+        rc = tsm_verify_report(l->v, TSM_FINDING_FAULT, err,
+                               "%s: without a manifest, databases get the ids of their buckets as "
+                               "names",
+                               l->dir);
+        l->b->of_buckets = false;
+        take_unlisted(l);
+        return rc;
+    }
     if (rc == TSM_OK && l->b->buckets.n == 0)
         return tsm_err_set(err, l->v->stats.faults ? TSM_ECORRUPT : TSM_ENOTFOUND,
                            "%s: has no manifest with a bucket", l->dir);
@@ -314,6 +350,8 @@ static int list_legacy(struct listing *l, struct tsm_err *err)
     for (size_t i = 0; i < l->b->n && rc == TSM_OK; i++) {
         const struct tsm_influx_part *p = &l->b->parts[i];
         uint64_t due = i > 0 && p[-1].shard == p->shard ? p[-1].backup + 1 : 0;
+        if (p->backup > due)
+            tsm_influx_backup_add_gap(l->b, p->shard);
         if (p->shard && p->backup > due)
             rc = tsm_verify_report(l->v, TSM_FINDING_FAULT, err,
                                    "%.*s.%02" PRIu64 ": is missing; the next one is %s",
@@ -326,7 +364,6 @@ int tsm_influx_backup_list(struct tsm_verify *v, const char *dir, bool increment
                            struct tsm_influx_backup *b, struct tsm_err *err)
 {
     struct listing l = {.v = v, .dir = dir, .b = b};
-    *b = (struct tsm_influx_backup){0};
     int rc = tsm_fs_list(v->fs, dir, &l.names, err);
     if (rc == TSM_OK && !has_backup(&l.names, &b->portable))
         rc = tsm_err_set(err, TSM_ENOTFOUND,
@@ -345,6 +382,7 @@ int tsm_influx_backup_list(struct tsm_verify *v, const char *dir, bool increment
 void tsm_influx_backup_release(struct tsm_influx_backup *b)
 {
     tsm_free(b->parts);
+    tsm_manifest_release(&b->found);
     tsm_buckets_release(&b->buckets);
     tsm_arena_release(&b->arena);
     *b = (struct tsm_influx_backup){0};

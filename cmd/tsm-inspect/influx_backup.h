@@ -15,6 +15,7 @@
 #ifndef TSM_CMD_INSPECT_INFLUX_BACKUP_H
 #define TSM_CMD_INSPECT_INFLUX_BACKUP_H
 
+#include "backup/manifest.h"
 #include "base/arena.h"
 #include "store/inspect/verify.h"
 #include "tsm-inspect/buckets.h"
@@ -29,6 +30,8 @@ struct tsm_influx_part {
 };
 
 struct tsm_influx_backup {
+    bool rescue; /* set by the caller: files that no manifest lists are taken by their names */
+    struct tsm_manifest found; /* has a gap for each archive that is missing or damaged */
     bool portable;
     bool of_buckets;               /* of InfluxDB 2: one part for each shard, none for meta.db */
     struct tsm_buckets buckets;    /* of each the newest backup */
@@ -39,9 +42,10 @@ struct tsm_influx_backup {
 
 /* Reports to v each part that is missing and each manifest that is damaged; that is no error.
  * incremental: earlier backups are needed, too. TSM_ENOTFOUND: the folder has no such backup.
- * Release b also after an error. */
+ * b begins zeroed. Release it also after an error. */
 int tsm_influx_backup_list(struct tsm_verify *v, const char *dir, bool incremental,
                            struct tsm_influx_backup *b, struct tsm_err *err);
+void tsm_influx_backup_add_gap(struct tsm_influx_backup *b, uint64_t shard);
 void tsm_influx_backup_release(struct tsm_influx_backup *b);
 
 #endif

@@ -17,6 +17,7 @@
 #include <zlib.h>
 
 #include "backup/layout.h"
+#include "backup/rescue.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/num.h"
@@ -87,7 +88,8 @@ static int check_end(struct reading *g, struct tsm_err *err)
         continue;
     const char *cause = gzerror(g->file, &code); /* with the path */
     if (code != Z_OK)
-        return tsm_err_set(err, code == Z_ERRNO ? TSM_EIO : TSM_ECORRUPT, "%s", cause);
+        return tsm_err_set(err, code == Z_ERRNO && !g->r->backup.rescue ? TSM_EIO : TSM_ECORRUPT,
+                           "%s", cause);
     return g->zeros >= TAR_END ? TSM_OK
                                : tsm_err_set(err, TSM_ECORRUPT, "%s: is cut short", g->part->path);
 }
@@ -307,6 +309,27 @@ static int note_absent(const struct restore *r, const struct tsm_rp *rp, struct 
     return rc;
 }
 
+static void on_damage(void *ctx, const char *message)
+{
+    tsm_complain(((const struct tsm_inspect *)ctx)->program, "%s", message);
+}
+
+/* With --skip-corrupt the files are repaired first, and meta may be NULL: it is lost. */
+static int save_meta(struct restore *r, struct tsm_meta *meta, struct tsm_err *err)
+{
+    struct tsm_manifest *m = &r->backup.found;
+    struct tsm_rescue rescue = {
+        .fs = r->in->fs, .dir = r->to, .say = on_damage, .ctx = r->in, .no_catalog = !meta};
+    if (!r->backup.rescue || !(r->v->stats.faults + r->v->stats.unreadable))
+        return meta ? tsm_meta_save(rescue.fs, r->to, meta, err) : TSM_OK;
+    int rc = meta ? tsm_manifest_set_meta(m, meta, err) : TSM_OK;
+    if (rc == TSM_OK)
+        rc = tsm_rescue_find(rescue.fs, r->to, m, err);
+    if (rc == TSM_OK)
+        rc = tsm_rescue_mend(&rescue, m, err);
+    return rc == TSM_OK ? tsm_meta_save(rescue.fs, r->to, &m->meta, err) : rc;
+}
+
 /* The newest sound one. Comes last: without meta.db the directory is not one yet. */
 static int restore_meta(struct restore *r, struct tsm_err *err)
 {
@@ -328,8 +351,8 @@ static int restore_meta(struct restore *r, struct tsm_err *err)
     for (size_t i = 0; found && !r->backup.portable && i < m.ndatabases; i++)
         for (size_t j = 0; j < m.databases[i].nrps && rc == TSM_OK; j++)
             rc = note_absent(r, &m.databases[i].rps[j], err);
-    if (rc == TSM_OK && found && r->to)
-        rc = tsm_meta_save(r->in->fs, r->to, &m, err);
+    if (rc == TSM_OK && r->to)
+        rc = save_meta(r, found ? &m : NULL, err);
     tsm_meta_release(&m);
     return rc;
 }
@@ -345,7 +368,7 @@ static int place_buckets(const struct restore *r, struct tsm_buckets *l, struct 
 }
 
 /* Comes last. An empty shard without a folder would look like a disk that is not mounted. */
-static int save_buckets(const struct restore *r, struct tsm_buckets *l, struct tsm_err *err)
+static int save_buckets(struct restore *r, struct tsm_buckets *l, struct tsm_err *err)
 {
     size_t n;
     struct tsm_backup_file *shards = tsm_backup_shards(&l->meta, &n);
@@ -356,7 +379,7 @@ static int save_buckets(const struct restore *r, struct tsm_buckets *l, struct t
         tsm_free(folder);
     }
     tsm_free(shards);
-    return rc == TSM_OK && r->to ? tsm_meta_save(r->in->fs, r->to, &l->meta, err) : rc;
+    return rc == TSM_OK && r->to ? save_meta(r, &l->meta, err) : rc;
 }
 
 static int run_engine(struct restore *r, struct tsm_influx2 from, struct tsm_err *err)
@@ -378,6 +401,7 @@ static int run_engine(struct restore *r, struct tsm_influx2 from, struct tsm_err
     r->files = e.files;
     r->bytes = e.bytes;
     tsm_buckets_release(&buckets);
+    tsm_influx_backup_release(&r->backup);
     return tsm_layout_end_restore(r->to, &lock, rc, err);
 }
 
@@ -407,6 +431,8 @@ static int unpack_all(struct restore *r, struct tsm_err *err)
                              p->missing_in);
         else if (p->shard)
             rc = unpack(r, p, r->to && (takes_all(r) || p == newest_of(r, p)), &failure);
+        if (rc == TSM_ECORRUPT && (takes_all(r) || p == newest_of(r, p)))
+            tsm_influx_backup_add_gap(&r->backup, p->shard);
         if (rc != TSM_OK)
             rc = rc == TSM_ECORRUPT ? tsm_verify_failure(r->v, &failure, err)
                                     : tsm_err_set(err, rc, "%s", failure.msg);
@@ -478,11 +504,14 @@ int tsm_inspect_restore(struct tsm_inspect *in, int *status, struct tsm_err *err
     struct tsm_verify v = {.fs = in->fs, .jobs = in->jobs, .report = complain, .ctx = in};
     struct restore r = {.in = in, .v = &v, .from = in->operands[0], .told = in->operands[1]};
     r.to = in->dry_run ? NULL : r.told;
+    r.backup.rescue = in->skip_corrupt;
     struct tsm_influx2 found = tsm_influx2_find(in->fs, r.from);
     int rc = tsm_layout_check_new(in->fs, r.told, err);
     if (rc == TSM_OK)
         rc = found.kind ? run_engine(&r, found, err) : run_backup(&r, err);
     tsm_influx2_release(&found);
+    if (v.stats.faults && !in->skip_corrupt)
+        tsm_complain(in->program, "if files are damaged, " TSM_RESCUE_HINT);
     if (rc != TSM_OK)
         return rc;
     *status = v.stats.faults       ? TSM_EXIT_CORRUPT

@@ -55,7 +55,7 @@ static const struct tsm_option options[] = {
     {0, "top", TSM_OPT_COUNT, "N", "report: the length of each ranking (default 20)", "0..1000000",
      NULL, &in.top},
     {0, "skip-corrupt", TSM_OPT_FLAG, NULL,
-     "dump, export, report and diff: skip damaged data and report it; the exit status is still 5",
+     "dump, export, report, diff and restore: skip and report damage; the exit status is still 5",
      NULL, NULL, &in.skip_corrupt},
     {0, "pool", TSM_OPT_STRING, "URL", "verify and repair: current location of the backup's pool",
      NULL, NULL, &in.pool},

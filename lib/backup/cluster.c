@@ -115,6 +115,34 @@ int tsm_cluster_backup_open(struct tsm_cluster_backup *b, struct tsm_err *err)
     return load(b, err);
 }
 
+int tsm_cluster_backup_guess(struct tsm_cluster_backup *b, struct tsm_err *err)
+{
+    struct tsm_names names = {0};
+    int rc = tsm_fs_list(b->fs, b->dir, &names, err);
+    for (size_t i = 0; i < names.n && !b->n; i++) {
+        struct tsm_manifest m;
+        if (tsm_backup_load(b->fs, path_of(b, names.names[i]), &m, NULL) != TSM_OK)
+            continue;
+        const struct tsm_group_map *map = &m.meta.map;
+        const struct tsm_group_entry *first = tsm_group_by_id(map, map->keeper);
+        const char *name = tsm_arena_printf(&b->arena, "group-%" PRIu64, first ? first->number : 0);
+        if (strcmp(name, names.names[i]) == 0) {
+            for (size_t k = 0; k < map->ngroups; k++)
+                tsm_cluster_backup_add(b, map->groups[k].number, map->groups[k].id);
+            if (!first)
+                tsm_cluster_backup_add(b, 0, map->keeper);
+            b->meta = m.meta;
+            m.meta = (struct tsm_meta){0};
+        }
+        tsm_manifest_release(&m);
+    }
+    tsm_names_release(&names);
+    if (rc != TSM_OK || b->n)
+        return rc;
+    return tsm_err_set(err, TSM_ECORRUPT, "%s: has lost its map: restore each folder group-N alone",
+                       b->dir);
+}
+
 /* ---- making ---------------------------------------------------------------------------------- */
 
 /* A renewal mends what is damaged. */
@@ -271,6 +299,12 @@ int tsm_cluster_backup_restore(const struct tsm_cluster_backup *b, const struct 
     const struct restoring restoring = {&b->meta, p->id};
     r->from = p->folder;
     int rc = tsm_backup_settle(b->fs, p->folder, p->seal, err);
+    if (rc == TSM_ECORRUPT && r->rescue) {
+        if (p->seal)
+            r->fault(r->ctx, err->msg);
+        r->faults++;
+        return tsm_backup_restore_as(r, take_map, &restoring, err);
+    }
     if (rc == TSM_OK)
         rc = tsm_backup_restore_as(r, take_map, &restoring, err);
     return rc == TSM_OK ? tsm_backup_settle(b->fs, p->folder, p->seal, err) : rc;

@@ -35,6 +35,9 @@ struct tsm_cluster_backup {
 bool tsm_cluster_backup_is(const struct tsm_fs *fs, const char *dir);
 /* For reading. TSM_ENOTFOUND, TSM_ECORRUPT: the manifest. TSM_ELOCKED: it is being renewed. */
 int tsm_cluster_backup_open(struct tsm_cluster_backup *b, struct tsm_err *err);
+/* In place of a lost manifest: takes the map from the backup of the first group. The parts get no
+ * seals. TSM_ECORRUPT: that group's manifest is lost, too. */
+int tsm_cluster_backup_guess(struct tsm_cluster_backup *b, struct tsm_err *err);
 /* For a backup of the cluster in b->meta. TSM_EEXISTS: the folder has something else. */
 int tsm_cluster_backup_begin(struct tsm_cluster_backup *b, bool dry_run, struct tsm_err *err);
 /* The result is valid until the next call. */

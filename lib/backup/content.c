@@ -189,7 +189,8 @@ static int read_anywhere(struct tsm_content *c, struct reading *r, struct tsm_er
         return read_local(c->opt.fs, r, err);
     if (c->first) {
         int code = read_object(c->first, r, &first);
-        if (!may_repeat(r, code) || !f->pool || strcmp(f->pool, c->first->url) == 0)
+        if (!may_repeat(r, code) || !f->pool || strcmp(f->pool, c->first->url) == 0 ||
+            (c->keep_damaged && code == TSM_ECORRUPT && r->size))
             return code == TSM_OK ? code : tsm_err_set(err, code, "%s", first.msg);
     }
     int rc = read_evicted(c, c->opt.profile, r, err);
@@ -241,10 +242,12 @@ int tsm_content_save(struct tsm_content *c, const struct tsm_backup_file *f, con
     struct saving s = {.fs = c->opt.fs, .path = path};
     struct reading r = {.file = f, .take = write_piece, .rewind = create, .ctx = &s};
     int rc = read_anywhere(c, &r, err);
-    if (rc == TSM_OK && (rc = tsm_file_finish(&s.file, err)) != TSM_OK)
+    bool keep = rc == TSM_OK || (rc == TSM_ECORRUPT && c->keep_damaged && r.size);
+    int finished = keep ? tsm_file_finish(&s.file, err) : TSM_OK;
+    if (finished != TSM_OK)
         tsm_fs_remove(s.fs, path, NULL);
     tsm_file_abandon(&s.file);
-    return rc;
+    return finished == TSM_OK ? rc : finished;
 }
 
 struct writing {

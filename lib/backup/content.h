@@ -14,6 +14,7 @@ struct tsm_content {
     struct tsm_pool_options opt;
     const char *other_profile; /* is tried when the keys of `opt` do not serve; may be NULL */
     struct tsm_pool *first;    /* the caller's; asked before the pool that a file names; or NULL */
+    bool keep_damaged;         /* tsm_content_save() leaves wrong bytes, for a repair */
 
     struct tsm_pool *pool; /* the last one that was needed */
     char *url;

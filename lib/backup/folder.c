@@ -8,6 +8,7 @@
 #include "backup/nested.h"
 #include "backup/pin.h"
 #include "backup/renewal.h"
+#include "backup/rescue.h"
 #include "base/alloc.h"
 #include "base/map.h"
 #include "meta/meta_new.h"
@@ -601,6 +602,75 @@ static int restore_files(struct tsm_backup_run *r, const struct tsm_manifest *m,
     return conclude(r, rc, err);
 }
 
+/* The manifest, with the paths of its files. The folder's meta.db and inventories can stand in. */
+static int load_remains(struct tsm_rescue *rescue, const char *dir, struct tsm_manifest *m,
+                        struct tsm_err *err)
+{
+    const struct tsm_fs *fs = rescue->fs;
+    struct tsm_err cause;
+    bool pending = tsm_backup_is_pending(fs, dir), nested = tsm_nested_is(fs, dir);
+    int rc = tsm_backup_load(fs, dir, m, &cause);
+    for (size_t i = 0; i < m->n; i++) {
+        char *coming = coming_path(dir, i), *path = tsm_stored_path(dir, m->nested, &m->files[i]);
+        bool waits = pending && tsm_fs_exists(fs, coming);
+        m->files[i].path = tsm_arena_str(&m->arena, tsm_str_of(waits ? coming : path)).p;
+        tsm_free(coming);
+        tsm_free(path);
+    }
+    if (rc == TSM_OK)
+        return rc;
+    if (!tsm_backup_is_folder(fs, dir) || tsm_nested_is_content(fs, dir))
+        return tsm_err_set(err, rc, "%s", cause.msg);
+    tsm_rescue_say(rescue, "%s; the files are taken as they are found%s", cause.msg,
+                   nested ? ", with the names that they have in '" TSM_NESTED "'" : "");
+    char *inner = tsm_stored_dir(dir, nested);
+    rescue->no_catalog = tsm_meta_load(fs, inner, &m->meta, &cause) != TSM_OK;
+    if (rescue->no_catalog)
+        tsm_rescue_say(rescue, "%s", cause.msg);
+    rc = tsm_rescue_find(fs, inner, m, err);
+    tsm_free(inner);
+    return rc;
+}
+
+static int rescue_as(struct tsm_backup_run *r,
+                     void (*adapt)(const void *ctx, struct tsm_manifest *m), const void *ctx,
+                     struct tsm_err *err)
+{
+    const struct tsm_fs *fs = r->content.opt.fs;
+    struct tsm_rescue rescue = {.fs = fs, .dir = r->to, .say = r->fault, .ctx = r->ctx};
+    struct tsm_manifest m;
+    struct tsm_lock lock = {0};
+    int rc = load_remains(&rescue, r->from, &m, err);
+    if (rc == TSM_OK && adapt && !rescue.no_catalog)
+        adapt(ctx, &m);
+    if (rc == TSM_OK)
+        rc = tsm_layout_check_new(fs, r->to, err);
+    if (rc == TSM_OK)
+        rc = tsm_nested_check_restore(fs, r->to, TSM_RESTORING, &m.meta, err);
+    if (rc == TSM_OK)
+        rc = tsm_layout_begin_restore(fs, r->to, &lock, err);
+    if (rc == TSM_OK)
+        rc = tsm_rescue_fetch(&rescue, &r->content, &m, err);
+    if (rc == TSM_OK)
+        rc = tsm_rescue_mend(&rescue, &m, err);
+    if (rc == TSM_OK && adapt && rescue.no_catalog)
+        adapt(ctx, &m);
+    if (rc == TSM_OK)
+        rc = tsm_layout_list(fs, r->to, &m, err);
+    if (rc == TSM_OK)
+        rc = tsm_layout_finish(fs, r->to, &m, err);
+    rc = tsm_layout_end_restore(r->to, &lock, rc, err);
+    r->done = rc == TSM_OK;
+    r->files = m.n;
+    if (r->done)
+        rc = report_gaps(r, &m, tsm_str("", 0), err);
+    if (r->done && (rescue.damaged || r->faults))
+        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: is damaged; %s has all that is intact", r->from,
+                         r->to);
+    tsm_manifest_release(&m);
+    return rc;
+}
+
 int tsm_backup_restore(struct tsm_backup_run *r, struct tsm_err *err)
 {
     return tsm_backup_restore_as(r, NULL, NULL, err);
@@ -613,6 +683,8 @@ int tsm_backup_restore_as(struct tsm_backup_run *r,
     const struct tsm_fs *fs = r->content.opt.fs;
     struct tsm_manifest m;
     struct tsm_lock lock = {0};
+    if (r->rescue)
+        return rescue_as(r, adapt, ctx, err);
     int rc = tsm_backup_load(fs, r->from, &m, err);
     if (rc == TSM_OK)
         rc = tsm_layout_check_new(fs, r->to, err);

@@ -25,6 +25,7 @@ struct tsm_backup_run {
     bool dry_run;    /* only counts */
     bool references; /* tails stay tails */
     bool take_over;  /* files from before the source's folders were replaced are given up */
+    bool rescue;     /* a restore takes what is intact (backup/rescue.h); needs fault() */
     bool staged;     /* the new backup waits for tsm_backup_settle() */
     uint64_t seal;   /* of a staged backup: the hash of its manifest */
     /* Gets each file that is missing or damaged. NULL: the first one is the error. */

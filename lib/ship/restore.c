@@ -4,12 +4,15 @@
  * First it gets the tails of its files, as if these had been evicted, and their tombstones; then
  * meta.db. From now on it answers. Then its files are fetched, one after the other.
  * DIR/ship/restore has the name of the backup until all are there: so the same command goes on
- * after a kill.
+ * after a kill. With --skip-corrupt all files come before meta.db, as any may need a repair.
  */
 #include "backup/layout.h"
 #include "backup/nested.h"
 #include "backup/renewal.h"
+#include "backup/rescue.h"
 #include "base/alloc.h"
+#include "base/bytes.h"
+#include "meta/meta_rules.h"
 #include "ship/impl.h"
 #include "store/disk/evict.h"
 #include "store/read/sources.h"
@@ -58,6 +61,95 @@ static int restore_tails(struct tsm_ship *s, const struct tsm_manifest *m, struc
     return rc == TSM_OK ? tsm_layout_finish(s->fs, s->data, m, err) : rc;
 }
 
+/* Whether the bytes have this digest, with at most one wrong byte. Then one half of it is right. */
+static bool has_digest(const struct tsm_buf *bytes, uint64_t digest)
+{
+    enum { SIZE = 8, HALF = 4 };
+    uint8_t want[SIZE];
+    tsm_put_be64(want, digest);
+    for (size_t half = 0; half < SIZE && bytes->len >= SIZE; half += HALF) {
+        const uint8_t *p = bytes->data + half, *end = p + bytes->len - HALF;
+        for (; (p = memmem(p, (size_t)(end - p), want + half, HALF)) != NULL; p++) {
+            unsigned wrong = 0;
+            for (size_t i = 0; i < SIZE; i++)
+                wrong += (p - half)[i] != want[i];
+            if (wrong <= 1)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* A pool also has the files of other backups. So a damaged manifest gets the objects whose digests
+ * are left in it, and those that no other list accounts for. Of namesakes it gets the likeliest. */
+static int guess_manifest(struct tsm_ship *s, const char *name, struct tsm_rescue *r,
+                          struct tsm_manifest *m, struct tsm_err *err)
+{
+    struct tsm_buf remains = {0};
+    size_t doubted = 0;
+    tsm_rescue_say(r, "%s", err->msg);
+    r->no_catalog = true;
+    int rc = tsm_ship_load(s, err);
+    if (rc == TSM_OK)
+        rc = tsm_pool_get_bytes(s->pool, tsm_ship_list_object(s, name), TSM_MANIFEST_MAX, &remains,
+                                err);
+    rc = rc == TSM_ECORRUPT ? TSM_OK : rc; /* A store may refuse to give it. */
+    for (size_t i = 0; i < s->there.n && rc == TSM_OK; i++) {
+        if (!tsm_object_add_file(m, &s->there.items[i]))
+            continue;
+        struct tsm_backup_file *f = &m->files[m->n - 1];
+        bool named = has_digest(&remains, f->digest);
+        doubted += !named;
+        f->mtime = named ? INT64_MAX : s->there.items[i].time;
+        if (!tsm_meta_name_is_path(f->db) || !tsm_meta_name_is_path(f->rp) ||
+            !tsm_meta_name_is_path(tsm_str_of(f->name)) || (!named && tsm_ship_is_needed(s, f)))
+            m->n--;
+    }
+    tsm_manifest_sort(m);
+    for (size_t i = 1; i < m->n; i++) {
+        struct tsm_backup_file *f = &m->files[i];
+        if (f->shard == f[-1].shard && strcmp(f->name, f[-1].name) == 0) {
+            *f = f[-1].mtime > f->mtime ? f[-1] : *f;
+            f[-1].name = NULL;
+        }
+    }
+    tsm_manifest_sort(m);
+    if (doubted)
+        tsm_rescue_say(r,
+                       "%zu objects may or may not belong to this backup: in any database, points "
+                       "may be missing or show other values; compare with the pool's other backups",
+                       doubted);
+    tsm_buf_release(&remains);
+    return rc;
+}
+
+static void on_damage(void *ctx, const char *message)
+{
+    tsm_ship_say(ctx, TSM_SHIP_PROBLEM, "%s", message);
+}
+
+static int rescue(struct tsm_ship *s, struct tsm_rescue *r, struct tsm_manifest *m,
+                  struct tsm_err *err)
+{
+    s->content.first = s->pool;
+    int rc = tsm_rescue_fetch(r, &s->content, m, err);
+    s->totals.different += r->no_catalog + m->ngaps;
+    s->totals.moved_files = s->totals.files = m->n;
+    for (size_t i = 0; i < m->n; i++) {
+        s->totals.different += m->files[i].fault != TSM_FAULT_NONE;
+        s->totals.moved_bytes = s->totals.bytes += m->files[i].size;
+    }
+    if (rc == TSM_OK)
+        rc = tsm_rescue_mend(r, m, err);
+    if (rc == TSM_OK)
+        rc = tsm_layout_list(s->fs, s->data, m, err);
+    if (rc == TSM_OK)
+        rc = tsm_layout_finish(s->fs, s->data, m, err);
+    if (rc == TSM_OK && r->damaged)
+        tsm_rescue_say(r, "the backup is damaged; %s has all that is intact", s->data);
+    return rc == TSM_OK ? tsm_fs_remove(s->fs, tsm_ship_path(s, MARK), err) : rc;
+}
+
 static const char *below(struct tsm_ship *s, const char *name)
 {
     return tsm_arena_printf(&s->texts, "%s/%s", s->data, name);
@@ -75,6 +167,9 @@ static int check_empty(struct tsm_ship *s, struct tsm_err *err)
 
 static int begin(struct tsm_ship *s, const char *name, struct tsm_err *err)
 {
+    struct tsm_rescue r = {.fs = s->fs, .dir = s->data, .say = on_damage, .ctx = s};
+    /* No later run may finish a rescue that has its meta.db: it would not know of the losses. */
+    const char *mark = s->skip_corrupt ? "--skip-corrupt" : name;
     struct tsm_manifest m;
     int rc = tsm_ship_read_manifest(s, tsm_ship_list_object(s, name), &m, err);
     if (rc == TSM_ENOTFOUND && tsm_ship_load(s, err) == TSM_OK && tsm_ship_newest(s, name))
@@ -82,6 +177,8 @@ static int begin(struct tsm_ship *s, const char *name, struct tsm_err *err)
                     tsm_ship_newest(s, name));
     else if (rc == TSM_ENOTFOUND)
         tsm_err_set(err, rc, "%s: has no backup '%s'", s->to.url, name);
+    else if (rc == TSM_ECORRUPT && s->skip_corrupt)
+        rc = guess_manifest(s, name, &r, &m, err);
     if (rc == TSM_OK)
         rc = tsm_nested_check_restore(s->fs, s->data, "ship", &m.meta, err);
     if (rc == TSM_OK)
@@ -91,11 +188,11 @@ static int begin(struct tsm_ship *s, const char *name, struct tsm_err *err)
     if (rc == TSM_OK && tsm_fs_exists(s->fs, below(s, "meta/meta.db")))
         rc = check_empty(s, err); /* another run has been faster */
     if (rc == TSM_OK)
-        rc = tsm_fs_write_file(s->fs, tsm_ship_path(s, MARK), tsm_str_of(name), err);
+        rc = tsm_fs_write_file(s->fs, tsm_ship_path(s, MARK), tsm_str_of(mark), err);
     if (rc == TSM_OK)
-        rc = restore_tails(s, &m, err);
+        rc = s->skip_corrupt ? rescue(s, &r, &m, err) : restore_tails(s, &m, err);
     tsm_manifest_release(&m);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK && !s->skip_corrupt)
         tsm_ship_say(s, TSM_SHIP_NOTICE, "%s answers queries; its files are being fetched",
                      s->data);
     return rc;
@@ -123,8 +220,10 @@ int tsm_ship_restore(struct tsm_ship *s, const char *name, struct tsm_err *err)
     if (rc == TSM_OK && (answers ? strcmp(tsm_buf_cstr(&mark), name) != 0 : !mark.len))
         rc = check_empty(s, err);
     tsm_buf_release(&mark);
+    if (rc == TSM_OK && !answers && s->skip_corrupt)
+        return begin(s, name, err);
     if (rc == TSM_OK && !answers)
-        rc = begin(s, name, err);
+        rc = tsm_rescue_offer(begin(s, name, err), err);
     struct tsm_ship_totals before = s->totals;
     if (rc == TSM_OK)
         rc = tsm_ship_fetch_present(s, err);
@@ -132,6 +231,8 @@ int tsm_ship_restore(struct tsm_ship *s, const char *name, struct tsm_err *err)
         s->totals.files = before.files;
         s->totals.bytes = before.bytes;
     }
+    if (rc == TSM_OK && s->totals.different)
+        tsm_ship_say(s, TSM_SHIP_PROBLEM, "%s: lacks files; " TSM_RESCUE_HINT, s->data);
     if (rc != TSM_OK || s->totals.different || s->totals.delayed)
         return rc;
     rc = report_gaps(s, name, err);

@@ -50,6 +50,7 @@ struct tsm_ship {
     struct tsm_pool_options to; /* with the file system; url NULL: none is given */
     const char *data;           /* NULL: none is given */
     bool evict, plan, take_over;
+    bool skip_corrupt;      /* a restore takes what is intact (backup/rescue.h) */
     bool read;              /* objects that are there are read, and compared with their digests */
     const char *run;        /* a file with a plan; "-": stdin */
     int64_t older_than;     /* nanoseconds */

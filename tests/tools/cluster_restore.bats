@@ -402,3 +402,21 @@ pins() {
     from_backup 3 4
     wait_until holds 4 m 2
 }
+
+@test "--skip-corrupt restores a cluster without its manifest and the catalog of a group" {
+    filled
+    cluster backup saved
+    lose 0 1
+    for file in cluster group-2/backup group-2/meta/meta.db; do
+        printf XX | dd of="saved/$file" bs=1 seek=30 conv=notrunc status=none
+    done
+    run -5 tsm-cluster restore saved new
+    [[ $output == *--skip-corrupt* ]]
+    run -5 tsm-cluster restore saved new --skip-corrupt
+    for n in 0 1; do
+        mv "new/group-$((n + 1))" "node$n"
+        start_node $n --map "$(url 0)"
+    done
+    wait_until holds 2 m 2
+    wait_until holds 2 a 1
+}

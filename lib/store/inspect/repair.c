@@ -255,6 +255,19 @@ static int repair_file(struct tsm_repair *r, const char *path, struct tsm_err *e
     return rc;
 }
 
+int tsm_repair_unshared(struct tsm_repair *r, const char *path, struct tsm_err *err)
+{
+    bool damaged = false;
+    if (tsm_has_suffix(path, ".tsm"))
+        return tsm_repair_tsm(r, path, true, &damaged, err);
+    if (tsm_influx_wal_name(tsm_str_of(base_name(path)), NULL))
+        return tsm_repair_influx_segment(r, path, true, &damaged, err);
+    char *dir = parent_of(path);
+    int rc = tsm_repair_segments(r, dir, true, &damaged, err);
+    tsm_free(dir);
+    return rc;
+}
+
 /* Only a shard that readers refuse is changed. */
 static int settle_folder(struct tsm_repair *r, const char *dir, struct tsm_err *err)
 {

@@ -89,6 +89,10 @@ struct tsm_repair {
  * has been repaired. */
 int tsm_repair_path(struct tsm_repair *r, const char *path, struct tsm_err *err);
 
+/* Repairs a TSM file, or the log that has this segment, in a directory that no other program can
+ * use yet. Takes no locks. */
+int tsm_repair_unshared(struct tsm_repair *r, const char *path, struct tsm_err *err);
+
 /* For callers that repair something themselves. Renames path to a free name beside it, durably
  * (*aside, tsm_free). */
 int tsm_repair_move(const struct tsm_repair *r, const char *path, char **aside,

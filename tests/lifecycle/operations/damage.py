@@ -134,6 +134,11 @@ def damage_backup(w, rng):
         compare("a damaged backup", export(w.machine, target), original.model.points)
     elif w.modern:
         w.machine.run("tsm-inspect", "verify", copy.path, ok=(5,))
+        rescued = w.machine.path("rescued")
+        w.machine.run(*copy.restore_command(rescued), "--skip-corrupt", ok=(5,))
+        w.machine.run("tsm-inspect", "verify", rescued)
+        if victim.name == "backup" and not (copy.path / "content").exists():
+            compare("a rescued backup", export(w.machine, rescued), original.model.points)
     return refused
 
 
