@@ -161,6 +161,32 @@ static void put_missing_policies(struct tsm_inspect *in, const struct tsm_meta *
     }
 }
 
+/* A client may have created a dropped database again, with another default policy. The output does
+ * not change that: it may be intended, and a change would hide the points written since. */
+static void warn_of_defaults(const struct tsm_inspect *in, const struct tsm_meta *a,
+                             const struct tsm_meta *b, const struct tsm_sources *s)
+{
+    for (size_t i = 0; i < b->ndatabases; i++) {
+        const struct tsm_database *db = &b->databases[i], *present = tsm_meta_database(a, db->name);
+        const struct tsm_rp *now = present ? tsm_meta_rp(present, TSM_STR("")) : NULL;
+        if (!now || tsm_str_eq(now->name, db->default_rp) ||
+            !has_place(s, s->n, &(struct tsm_shard_source){.db = db->name, .rp = db->default_rp}))
+            continue;
+        struct tsm_buf policy = {0};
+        tsm_quote_ident(&policy, db->default_rp);
+        tsm_buf_puts(&policy, " ON ");
+        tsm_quote_ident(&policy, db->name);
+        tsm_inspect_say(
+            in,
+            "warning: the target's default policy is '%.*s', so queries miss the points of '%.*s'; "
+            "after loading, run ALTER RETENTION POLICY %s DEFAULT, and copy the newer points "
+            "(docs/mistakes.md)",
+            (int)now->name.n, now->name.p, (int)db->default_rp.n, db->default_rp.p,
+            tsm_buf_cstr(&policy));
+        tsm_buf_release(&policy);
+    }
+}
+
 static void tell(const struct tsm_inspect *in, const struct tsm_difference *d,
                  const struct tsm_operand *a, const struct tsm_operand *b)
 {
@@ -202,6 +228,8 @@ int tsm_inspect_diff(struct tsm_inspect *in, int *status, struct tsm_err *err)
     rc = rc ? rc : tsm_selection_check_tags(s, err);
     if (rc == TSM_OK && in->header && in->missing_only && a.catalog && b.catalog)
         put_missing_policies(in, a.catalog, b.catalog, &y);
+    if (rc == TSM_OK && in->header && a.catalog && b.catalog)
+        warn_of_defaults(in, a.catalog, b.catalog, &y);
     rc = rc ? rc : compare_all(in, &d, &x, &y, err);
     uint64_t unequal = d.missing + d.different + d.extra;
     if (rc == TSM_OK && !(d.equal + unequal + in->skipped) && (s->measurement || s->where))

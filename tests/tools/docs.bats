@@ -376,7 +376,8 @@ tsm_files() {
         tsm-inspect export --header | sort | diff <(sort before) -
     }
     open_page mistakes.md
-    undone 'DROP DATABASE home' --where
+    undone 'DROP DATABASE home' years
+    rm block.02 # The next test runs it.
     undone "DELETE FROM air WHERE room = 'hall' AND time > '2024-01-01'" wrong.lp
     undone 'SELECT v * 2 AS v INTO air FROM air GROUP BY *' ALTER
     undone 'ALTER RETENTION POLICY autogen ON home DURATION 7d' http:
@@ -385,6 +386,27 @@ tsm_files() {
     has 0 data home air
     has 1 data home hourly.air
     tsm-inspect export -b home -p archive | diff <(grep 'i 1714' before) -
+}
+
+@test "docs/mistakes.md: queries find all points after an agent has created the database again" {
+    alone
+    tsm-raftd
+    tsm-query 'CREATE DATABASE home WITH NAME years'
+    tsm-ingest -q -b home <<<'air v=1i 1'
+    for new in 2 3; do
+        tsm-cluster backup backup
+        tsm-query 'DROP DATABASE home; CREATE DATABASE home'
+        tsm-ingest -q -b home <<<"air v=${new}i $new"
+        run -0 tsm-inspect diff --header -b home "http://$address:$http" backup
+        [[ $output == *'ALTER RETENTION POLICY years ON home DEFAULT'* ]]
+        open_page mistakes.md
+        follow --where 2>said
+        grep "warning: .* default policy is 'autogen'" said
+        has $new data home air
+        tsm-ingest -q -b home -p autogen <<<'air v=9i 9' # It must stay out of the other policy.
+    done
+    run -0 tsm-inspect diff --header "$TSM_DATA" backup
+    [[ $output != *warning* ]]
 }
 
 @test "docs/getting-started.md: each step works, and gives the output below it" {
