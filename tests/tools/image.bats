@@ -277,6 +277,11 @@ use_service() {
         pods_ready "$pod"
     done
 
+    new_volume tsmkit-0.tmp/backup
+    retry inside tsmkit-0 env TSM_PASSWORD="$password" tsm-cluster -u admin \
+        -H "http://tsmkit-1.$domain:8086" backup --keep-daily 7 /tmp/backup/nightly
+    [ "$(tsm-inspect export -b plant tsmkit-0.tmp/backup/nightly/*Z | wc -l)" = $n ]
+
     # The pod on a new volume must not bring back the Secret's password.
     password=changed
     retry inside tsmkit-1 tsm-query "SET PASSWORD FOR admin = '$password'"
