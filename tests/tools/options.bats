@@ -339,8 +339,8 @@ END
     mkdir pool
     # unused OPTIONS COMMAND…: it succeeds, and warns of just these.
     unused() {
-        run -0 --separate-stderr "${@:2}"
-        [ "$(sed -n 's/.*warning: option --\(.*\) has no effect.*/\1/p' <<<"$stderr" | xargs)" = "$1" ]
+        "${@:2}" 2>said
+        [ "$(sed -n 's/.*warning: option --\(.*\) has no effect.*/\1/p' said | xargs)" = "$1" ]
     }
     unused 'format parts' tsm-cluster -d used -f json --parts 2 --timeout 1m --references backup a
     unused take-over tsm-cluster --take-over --references restore a b
