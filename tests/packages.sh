@@ -38,7 +38,8 @@ serves() {
 }
 
 runs_jobs() {
-    booted 'systemctl start tsm-verify.service &&
+    booted 'systemctl start tsm-verify.service tsm-backup.service &&
+        tsm-inspect export -b plant /var/lib/tsmkit-backup/*Z | grep 81.5 &&
         systemctl is-active tsm-verify.timer &&
         ! systemctl --failed | grep tsm-'
 }
@@ -60,6 +61,8 @@ switches() {
         tsm-query -H http://127.0.0.1:8086 "CREATE DATABASE old" && tsm-switch on &&
         [ "$(ps -o user= -C tsm-raftd)" = influxdb ] &&
         echo "m v=7" | tsm-ingest -H http://127.0.0.1:8086 -b old &&
+        systemctl start tsm-backup.service &&
+        tsm-inspect export -b old /var/lib/tsmkit-backup-influxdb/*Z | grep v=7 &&
         before=$(pgrep -x tsm-raftd) && dpkg -i later-*.deb &&
         after=$(pgrep -x tsm-raftd) && [ "$after" != "$before" ] &&
         dpkg -r tsm-raftd && pgrep -x influxd &&

@@ -213,7 +213,9 @@ static int read_files(const struct tsm_s3_account *from, struct tsm_s3_account *
     if (rc == TSM_OK && !has_keys(to) && !to->command)
         rc = tsm_err_set(err, TSM_EUSAGE,
                          "no keys for the pool: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, "
-                         "or write them to profile '%s' in %s, or a credential_process to %s",
+                         "or set AWS_SHARED_CREDENTIALS_FILE to a file as for --pool-keys of "
+                         "tsm-raftd; profile '%s' has neither keys nor a credential_process in %s "
+                         "or %s",
                          from->profile, from->paths[0], from->paths[1]);
     return rc;
 }

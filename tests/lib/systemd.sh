@@ -1,15 +1,18 @@
 #!/bin/bash
 # tests/lib/systemd.sh: stands in for systemctl, systemd-run and journalctl, by its link's name.
-# It has one unit, influxdb.service, in $SYSTEM. As in systemd, a changed unit takes effect
-# only after daemon-reload. With KILL_AT=VERB it kills its caller instead of doing that.
+# Units are in $SYSTEM. It starts only influxdb.service and tsm-backup.service. As in systemd, a
+# changed unit takes effect only after daemon-reload.
+# With KILL_AT=VERB it kills its caller instead of doing that.
 exec 3>&- 9>&-
 BATS_TEST_DIRNAME=$(dirname "$(realpath "$0")")
 . "$BATS_TEST_DIRNAME/testbed.bash" # sh does not pass on its functions
 cd "$SYSTEM" || exit 1
+unit=influxdb.service
+[[ ${!#} != tsm-* ]] || unit=${!#}
 
 unit_files() {
     local file
-    for file in "$PWD"/influxdb.service "$PWD"/units/influxdb.service.d/*.conf; do
+    for file in "$PWD/$unit" "$PWD/units/$unit.d"/*.conf; do
         [ ! -e "$file" ] || printf '# %s\n%s\n\n' "$file" "$(<"$file")"
     done
 }
@@ -25,8 +28,8 @@ become() {
     while read -r line; do
         # shellcheck disable=SC1090 # the test makes it
         case $line in
-        Environment=*) eval "${line#*=}" ;;
-        EnvironmentFile=*) . "${line#*=-}" ;;
+        Environment=*) eval "export ${line#*=}" ;;
+        EnvironmentFile=?*) [[ $line == *=-* && ! -e ${line#*=-} ]] || . "${line#*=-}" ;;
         User=*) [ $UID != 0 ] || user=(setpriv --bounding-set=-all) ;; # permissions count
         esac
     done
@@ -55,6 +58,13 @@ start() {
     esac
 }
 
+back_up() {
+    (become "$(sed -n 's/^ExecStartPre=+//p' backup.loaded)" </dev/null) || return
+    local command
+    command=$(sed -n 's/^ExecStart=//p' backup.loaded | tail -n 1)
+    become "$command" <backup.loaded
+}
+
 [ "$1" != "${KILL_AT-}" ] || exec kill -9 $PPID
 case "${0##*/} $*" in
 journalctl*) cat service.log ;;
@@ -64,8 +74,11 @@ systemd-run*)
     become "$*" <<<"$properties"
     ;;
 *' cat '*) unit_files ;;
-*' daemon-reload') unit_files >loaded ;;
-*' LoadState '*) [ -e influxdb.service ] && echo loaded || echo not-found ;;
+*' daemon-reload') unit_files >loaded && unit=tsm-backup.service unit_files >backup.loaded ;;
+*' NeedDaemonReload '*) echo no ;;
+*' start tsm-backup.service') back_up ;;
+*' is-active '*tsm-*) [ -e "$unit.active" ] ;;
+*' LoadState '*) [ -e "$unit" ] && echo loaded || echo not-found ;;
 *' ActiveState '*) alive && echo active || echo inactive ;;
 *' MainPID '*) alive && cat pid || echo 0 ;;
 *' is-active '*) alive ;;

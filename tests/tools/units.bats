@@ -5,6 +5,7 @@ bats_require_minimum_version 1.5.0
 
 load s3/store
 load s3/mock
+load ../lib/influxdb_package
 
 # setting UNIT NAME: its values, one on a line.
 setting() {
@@ -78,11 +79,60 @@ calls() {
     env -u AWS_ACCESS_KEY_ID -u AWS_SECRET_ACCESS_KEY TSM_DATA=data "${words[@]##*/}"
 }
 
-@test "the nightly backup makes generations, and no other unit starts it" {
+# Installs the units for the stand-in for systemd, with the test's folders.
+install_units() {
+    local here="s|/var/lib/|$PWD/lib/|; s|/etc/tsmkit|$PWD|; s|/usr/local|$PWD|" unit
+    for unit in tsm-{raftd,backup}.service; do
+        sed "$here" "$root/share/systemd/$unit" >"$unit"
+    done
+    install_service "$http" "$port"
+    sed -i "$here" bin/tsm-switch
+    grep -v ^data: "$root/share/tsm-raftd.yaml" >tsm-raftd.yaml
+    tsm-ingest -q -d lib/tsmkit -b trial <<<'m v=1 1'
+}
+
+# saves DATABASE FOLDER
+saves() {
+    systemctl start tsm-backup.service
+    [[ $(tsm-query -d "lib/$2"/*Z 'SHOW DATABASES') == *"$1" ]]
+    rm -r "lib/${2:?}"
+}
+
+@test "the nightly backup follows tsm-switch, and no other unit starts it" {
     run -1 grep -l tsm-backup "$root"/share/systemd/tsm-{raftd,proxy,verify}.*
-    line=$(setting tsm-backup ExecStart)
-    # shellcheck disable=SC2016 # The inner shell expands them.
-    setting tsm-backup Environment |
-        xargs sh -c 'env "$@" TSM_DATA=data BACKUP=saved sh -c "$0"' "${line##*/}"
-    reads -d saved/*Z
+    need influxd
+    install_units
+    saves trial tsmkit-backup
+    [ -z "$(ls units)" ]
+    tsm-ingest -q -d lib/influxdb -b served <<<'m v=1 1'
+    tsm-switch --no-start on
+    [ "$(grep ^User= backup.loaded | tail -n 1)" = User=influxdb ]
+    saves served tsmkit-backup-influxdb
+    touch tsm-raftd.service.active tsm-backup.timer.active
+    saves trial tsmkit-backup 2>said
+    grep 'not those of influxdb.service' said
+    rm tsm-raftd.service.active
+    saves served tsmkit-backup-influxdb
+    tsm-switch --no-start off 2>&1 | grep 'does not save the data of influxd'
+    [ -z "$(ls units)" ]
+}
+
+@test "the nightly backup takes directory, keys and authorities from the daemon's settings" {
+    install_units
+    certificate own
+    start_mock own.pem own.key
+    evict s3 --ca-file own.pem
+    unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SHARED_CREDENTIALS_FILE
+    mkdir units/tsm-raftd.service.d
+    printf '%s\n' "Environment=TSM_DATA=$PWD/data" ExecStart= \
+        'ExecStart=tsm-raftd -c tsm-raftd.yaml --ca-file own.pem' >units/tsm-raftd.service.d/my.conf
+    run -2 systemctl start tsm-backup.service
+    [[ $output == *AWS_SHARED_CREDENTIALS_FILE* ]]
+    printf '%s\n' '[default]' aws_access_key_id=k aws_secret_access_key=s >keys
+    echo "pool-keys: $PWD/keys" >tsm-raftd.yaml
+    systemctl start tsm-backup.service
+    reads -d lib/tsmkit-backup/*Z
+    printf 'Environment=%s\n' TSM_DATA=lib/tsmkit BACKUP=lib/my >units/tsm-backup.service.d/my.conf
+    systemctl daemon-reload
+    saves trial my
 }
