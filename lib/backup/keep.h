@@ -35,7 +35,7 @@ void tsm_history_add(struct tsm_history *h, struct tsm_generation g);
 /* Returns the time and the serial number of the next generation. */
 struct tsm_generation tsm_history_next(const struct tsm_history *h, int64_t now);
 /* Sets `kept` on the backups that the rules retain. An incomplete backup never displaces a complete
- * one. The backup made last always stays, as do those with a later date. */
+ * one. The backup made last always stays. Reorders h->items, so it is the last call for h. */
 void tsm_history_choose(struct tsm_history *h, const struct tsm_keep *keep);
 
 #endif

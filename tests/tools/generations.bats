@@ -91,12 +91,32 @@ small() {
     kept 01-06 01-06
 }
 
-@test "a clock that was set back removes nothing of the future, and quick runs keep their order" {
+@test "a clock in the past costs neither the latest generations nor the oldest" {
     small
-    for day in 2035-09-09 2025-01-0{1,2,3}; do both 0 "$day 02:00" --keep-daily 2; done
-    kept 01-02 01-03 09-09
+    for day in 2025-03-0{1,2,3} 2001-01-0{4,5}; do both 0 "$day 02:00" --keep-daily 3; done
+    kept 01-04 01-05 03-01 03-02 03-03
+    both 0 '2025-03-06 02:00' --keep-daily 3 --keep-monthly 12
+    kept 01-04 01-05 03-01 03-02 03-03 03-06
+    both 0 '2025-03-07 02:00' --keep-last 3
+    kept 01-05 03-06 03-07
+}
+
+@test "a clock that jumps ahead costs no month" {
+    small
+    for day in 2025-{01-31,02-28,03-01} 2035-09-0{2,3} 2025-03-04; do
+        both 0 "$day 02:00" --keep-monthly 3
+    done
+    kept 01-31 02-28 03-01 03-04 09-03
+}
+
+@test "a generation of the future goes in its turn, and quick runs keep their order" {
+    small
+    for day in 2035-09-09 2025-01-01; do both 0 "$day 02:00" --keep-daily 2; done
+    kept 01-01 09-09
+    both 0 '2025-01-02 02:00' --keep-daily 2
+    kept 01-01 01-02
     for _ in 1 2 3; do both 0 '2025-01-04 02:00' --keep-last 1; done
-    kept 01-04 09-09
+    kept 01-04
     run -1 tsm-query -d saved 'SHOW DATABASES'
     [[ $output == *"the newest is saved/2025-01-04T"* ]]
 }
