@@ -198,6 +198,7 @@ struct tsm_data_node {
     int64_t flowed_at; /* monotonic: when a write was last done, or the first one came */
     bool closing;
     struct tsm_room room;
+    atomic_uint stalls;                    /* how often the engine has waited for room */
     struct tsm_entry_encoder *encoders[8]; /* not in use */
     unsigned nencoders;
 

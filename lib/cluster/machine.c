@@ -139,6 +139,7 @@ static bool engine_room(void *ctx, enum tsm_room_event event, const char *messag
         return true;
     }
     tsm_sleep(TSM_ROOM_WAIT_MS * TSM_MSEC, NULL);
+    atomic_fetch_add(&n->stalls, 1);
     return !tsm_node_is_closing(n);
 }
 

@@ -128,5 +128,6 @@ int tsm_data_node_flush(struct tsm_data_node *n, struct tsm_err *err)
     /* A snapshot of anything newer would need a flush that the other members do not make. Then
      * their files would differ, and they would fetch those of the leader. */
     bool group = n->grouped && atomic_load(&n->dirty_since);
-    return tsm_raft_checkpoint(n->raft, group ? flush_group(n) : TSM_RAFT_COMMITTED, err);
+    uint64_t index = group ? flush_group(n) : TSM_RAFT_COMMITTED;
+    return tsm_raft_checkpoint_or_full(n->raft, index, &n->stalls, err);
 }
