@@ -400,6 +400,7 @@ static struct tsm_backup *start_backup(struct tsm_service *service, struct tsm_s
     struct tsm_backup_options o = {.fs = &tsm_fs_posix,
                                    .dir = opt.common.data,
                                    .sockets = port,
+                                   .reserve = opt.reserve,
                                    .service = service,
                                    .log = log_line,
                                    .suspect = tsm_scrub_shard_soon};

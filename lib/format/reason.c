@@ -43,6 +43,7 @@ static const struct phrase {
     {TSM_REASON_NO_FIELDS, true, "fields not supported in WHERE clause", ""},
     {TSM_REASON_BAD_REQUEST, true, "a question of another machine cannot be", ""},
     {TSM_REASON_NO_LOGIN, true, "no user provided", ""},
+    {TSM_REASON_EXISTENCE, true, "there is no such copy", ""},
     {TSM_REASON_EXISTENCE, false, "", "not found"},
     {TSM_REASON_EXISTENCE, false, "", "exists"},
 };

@@ -216,7 +216,7 @@ static int collect(void *ctx, const void *p, size_t n, struct tsm_err *e)
 
 static bool is_archived(int64_t since, unsigned quirks, int64_t skew)
 {
-    struct tsm_archive_wish wish = {since, INT64_MIN, INT64_MAX};
+    struct tsm_archive_wish wish = {.since = since, .tmin = INT64_MIN, .tmax = INT64_MAX};
     struct tsm_buf tar = {0};
     q.quirks = quirks;
     q.skew = skew;

@@ -1,5 +1,7 @@
 /* cluster/routes/backup_routes.c: gives a copy of this node's files to a backup elsewhere. */
+#include "backup/reserve.h"
 #include "base/num.h"
+#include "base/pack.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/routes/cluster_routes.h"
 #include "net/api/call.h"
@@ -32,11 +34,18 @@ static int answer(struct tsm_request *r, struct tsm_err *err)
 {
     struct tsm_data_node *n = r->ctx;
     struct tsm_copy_piece piece = {0};
+    uint64_t room, total;
+    if (has_number(r, "free", &room) && has_number(r, "total", &total)) {
+        bool shares = tsm_backup_shares_disk(n->fs, n->dir, room, total);
+        tsm_pack_be64(&r->text, shares ? n->room.reserve : UINT64_MAX);
+        return TSM_OK;
+    }
     if (!has_number(r, "copy", &piece.copy))
         return take_copy(n, &r->text, err);
     if (!has_number(r, "file", &piece.file) || !has_number(r, "time", &piece.mtime))
         return check_mounted(r, piece.copy, err);
     piece.digest = !has_number(r, "offset", &piece.offset);
+    (void)has_number(r, "size", &piece.size);
     return tsm_copies_read(n->copies, &piece, &r->text, err);
 }
 

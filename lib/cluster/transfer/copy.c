@@ -333,6 +333,7 @@ static int read_piece(const struct tsm_copies *c, const struct tsm_backup_file *
         tsm_pack_be64(out, tsm_map_digest(&map));
     } else if (piece->offset < map.size) {
         uint64_t left = map.size - piece->offset;
+        left = piece->size && piece->size < left ? piece->size : left;
         tsm_buf_add(out, map.data + piece->offset, left < MOST ? (size_t)left : MOST);
     }
     if (!piece->digest) /* which is 0 then, so that the backup goes on */

@@ -53,7 +53,8 @@ bool tsm_copies_use(struct tsm_copies *c, uint64_t number, bool done);
 /* For a backup on another machine. mtime is that of the copy's list. */
 struct tsm_copy_piece {
     uint64_t copy, file, mtime, offset;
-    bool digest; /* 8 bytes, in place of the content */
+    uint64_t size; /* the most bytes that are wanted; 0: any number */
+    bool digest;   /* 8 bytes, in place of the content */
 };
 /* Appends up to 4 MiB. TSM_EBUSY: there is no such copy any more. Any thread. */
 int tsm_copies_read(struct tsm_copies *c, const struct tsm_copy_piece *piece, struct tsm_buf *out,

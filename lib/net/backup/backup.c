@@ -241,6 +241,7 @@ static int send_shard(struct tsm_backup *b, const struct request *r, int fd, str
         wish.tmin = INT64_MIN;
     if (!tsm_parse_time(tsm_str_of(text_of(r, "ExportEnd")), &wish.tmax))
         wish.tmax = INT64_MAX;
+    wish.reserve = b->opt.reserve;
     int rc = tsm_data_find_shard(b->opt.fs, b->opt.dir, id, &arena, &db, &rp, err);
     if (rc == TSM_OK && !db.n)
         rc = tsm_err_set(err, TSM_ENOTFOUND, "there is no shard %llu", (unsigned long long)id);

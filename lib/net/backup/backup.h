@@ -23,6 +23,7 @@
 #define TSM_NET_BACKUP_H
 
 #include "net/api/service.h"
+#include "store/disk/room.h"
 #include "sys/fs.h"
 #include "sys/sockets.h"
 
@@ -30,6 +31,7 @@ struct tsm_backup_options {
     const struct tsm_fs *fs;
     const char *dir;            /* the data directory */
     struct tsm_sockets sockets; /* taken over */
+    struct tsm_reserve reserve;
     const struct tsm_service *service;
     void (*log)(void *ctx, const char *message);
     void *log_ctx;

@@ -46,7 +46,8 @@ static int copy_to_scratch(struct writer *w, const struct tsm_backup_file *f, co
     int rc = tsm_fs_make_dirs(w->fs, w->scratch, err);
     if (rc != TSM_OK || tsm_pin_link(w->fs, f, path))
         return rc;
-    if (tsm_fs_free_space(w->fs, w->scratch, &room, &total) == 0 && room < 2 * f->size)
+    if (tsm_fs_free_space(w->fs, w->scratch, &room, &total) == 0 &&
+        room < 2 * f->size + tsm_reserve_bytes(w->wish->reserve, total))
         return tsm_err_set(err, TSM_ENOSPC, "%s: no room for a copy of %s", w->scratch, f->name);
     return tsm_content_save(&w->content, f, path, err);
 }

@@ -4,12 +4,14 @@
 #define TSM_NET_SHARD_ARCHIVE_H
 
 #include "format/archive_library.h"
+#include "store/disk/room.h"
 #include "sys/output.h"
 #include "sys/fs.h"
 
 struct tsm_archive_wish {
     int64_t since;      /* only files that were written after that; INT64_MIN: all */
     int64_t tmin, tmax; /* only blocks with a point in this range; INT64_MIN, INT64_MAX: all */
+    struct tsm_reserve reserve; /* that temporary copies leave free */
 };
 
 /* Gives put() an archive with the TSM files and tombstones of a shard; evicted files are read from

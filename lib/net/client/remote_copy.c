@@ -7,12 +7,34 @@
 #include "backup/folder.h"
 #include "backup/nested.h"
 #include "backup/pin.h"
+#include "backup/reserve.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/time.h"
+#include "base/wait.h"
+#include "net/client/daemon.h"
+#include "store/disk/room.h"
 #include "base/banned.h"
 
-enum { NUMBER = 8, PATH_SIZE = 160 };
+enum { NUMBER = 8, PATH_SIZE = 192, TRIES = 100, MEMBERS = 8 };
+
+/* A load balancer may choose a member that lacks the copy, or is down. Then the request is repeated
+ * on a new connection, as some balancers choose only once for each. */
+static int call(const struct tsm_remote_copy *c, struct tsm_client_request r, struct tsm_buf *out,
+                struct tsm_err *err)
+{
+    struct tsm_response head;
+    r.response = &head;
+    for (int i = 0; i < TRIES; i++, r.once = true) {
+        int rc = tsm_target_call(c->member, &r, out, err);
+        bool lacks = (head.status == 404 || head.status == 503) &&
+                     tsm_reason_of_text(err->msg) == TSM_REASON_EXISTENCE;
+        if (rc == TSM_OK || !c->number[0] || (head.status != 502 && !lacks))
+            return rc;
+    }
+    return tsm_err_wrap(err, TSM_EBUSY,
+                        "the member has restarted, or a load balancer no longer leads to it");
+}
 
 static int ask(const struct tsm_remote_copy *c, const char *path, struct tsm_buf *out,
                struct tsm_err *err)
@@ -22,7 +44,7 @@ static int ask(const struct tsm_remote_copy *c, const char *path, struct tsm_buf
                                    .otherwise = TSM_EIO,
                                    .no_route = "needs a release after 0.3.0",
                                    .named = true};
-    return tsm_target_call(c->member, &r, out, err);
+    return call(c, r, out, err);
 }
 
 /* If this fails, the node drops the copy after a while, and the next read says so. */
@@ -32,7 +54,7 @@ static void tell(const struct tsm_remote_copy *c, const char *what)
     struct tsm_client_parameter p = {what, tsm_str_of(c->number)};
     struct tsm_client_request r = {
         .path = "/cluster/copy", .parameters = &p, .nparameters = 1, .timeout = 10 * TSM_SEC};
-    (void)tsm_target_call(c->member, &r, NULL, &err);
+    (void)call(c, r, NULL, &err);
 }
 
 static void *keep(void *copy)
@@ -97,7 +119,8 @@ static int read_piece(const struct tsm_remote_copy *c, const struct tsm_backup_f
     int n = snprintf(path, sizeof path, "/cluster/backup?copy=%s&file=%td&time=%" PRIu64, c->number,
                      f - c->m.files, (uint64_t)f->mtime);
     if (offset)
-        snprintf(path + n, sizeof path - (size_t)n, "&offset=%" PRIu64, *offset);
+        snprintf(path + n, sizeof path - (size_t)n, "&offset=%" PRIu64 "&size=%" PRIu64, *offset,
+                 c->io_limit);
     tsm_buf_reset(out);
     int rc = ask(c, path, out, err);
     if (rc == TSM_OK && (offset ? !out->len : out->len != NUMBER))
@@ -125,16 +148,19 @@ static int find_digest(const struct tsm_remote_copy *c, struct tsm_backup_file *
 }
 
 /* bytes: f with the size and the digest that it has on the node. */
-static int download(const struct tsm_remote_copy *c, const struct tsm_backup_file *f,
+static int download(struct tsm_remote_copy *c, const struct tsm_backup_file *f,
                     const struct tsm_backup_file *bytes, const char *path, struct tsm_err *err)
 {
     struct tsm_file file = {0};
     struct tsm_buf piece = {0};
-    int rc = tsm_file_create(c->m.fs, path, &file, err);
+    int rc = tsm_backup_check_room(c->m.fs, bytes, path, c->reserve, err);
+    if (rc == TSM_OK)
+        rc = tsm_file_create(c->m.fs, path, &file, err);
     for (uint64_t at = 0; at < bytes->size && rc == TSM_OK; at += piece.len) {
         rc = read_piece(c, f, &at, &piece, err);
         if (rc == TSM_OK)
             rc = tsm_file_write(&file, piece.data, piece.len, err);
+        tsm_sleep(tsm_rate_delay(&c->due, c->io_limit, piece.len), NULL);
     }
     if (rc == TSM_OK)
         rc = tsm_file_finish(&file, err);
@@ -203,4 +229,40 @@ int tsm_remote_copy_fetch(struct tsm_remote_copy *c, const struct tsm_fs *fs, co
     c->m.mounted = rc == TSM_OK;
     tsm_manifest_release(&earlier);
     return rc;
+}
+
+/* ---- the reserve ----------------------------------------------------------------------------- */
+
+/* "copy=0" keeps older releases from making a copy. A load balancer is asked often enough to come
+ * to each member. A daemon that cannot be asked fails the backup itself, which tells why. */
+uint64_t tsm_backup_find_reserve(const struct tsm_fs *fs, struct tsm_client_options opt,
+                                 const char *dir, const char *path)
+{
+    struct tsm_buf url = {0}, out = {0};
+    struct tsm_client *daemon = NULL;
+    struct tsm_err err;
+    char route[PATH_SIZE];
+    struct tsm_client_request r = {.path = route, .once = true};
+    uint64_t room, total, reserve = UINT64_MAX;
+    bool local = !opt.url, lives = !local;
+    if (!tsm_backup_disk(fs, path, &room, &total) ||
+        (local && !tsm_backup_shares_disk(fs, dir, room, total)))
+        return 0;
+    snprintf(route, sizeof route, "/cluster/backup?copy=0&free=%" PRIu64 "&total=%" PRIu64, room,
+             total);
+    if (local && tsm_daemon_find(dir, &lives, &url, &err) == TSM_OK)
+        opt.url = tsm_buf_cstr(&url);
+    opt.timeout = opt.timeout ? opt.timeout : 20 * TSM_SEC;
+    lives = lives && opt.url && tsm_client_new(&opt, &daemon, &err) == TSM_OK;
+    for (int i = 0; i < MEMBERS && lives && reserve == UINT64_MAX; i++) {
+        tsm_buf_reset(&out);
+        lives = tsm_client_call(daemon, &r, &out, &err) == TSM_OK && out.len == NUMBER;
+        reserve = lives ? tsm_get_be64(out.data) : reserve;
+    }
+    tsm_client_free(daemon);
+    tsm_buf_release(&url);
+    tsm_buf_release(&out);
+    if (reserve != UINT64_MAX)
+        return reserve;
+    return local ? tsm_reserve_bytes(TSM_RESERVE_DEFAULT, total) : 0;
 }

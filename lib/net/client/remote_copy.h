@@ -16,6 +16,8 @@ struct tsm_remote_copy {
     struct tsm_manifest m;
     struct tsm_job keeper;
     uint64_t fetched, fetched_bytes;
+    uint64_t io_limit, reserve; /* as in struct tsm_content; the caller may set them once open */
+    int64_t due;
 };
 
 /* Asks the members of g in turn, until one makes a copy. c is zeroed, also after a failure. */
@@ -28,5 +30,10 @@ int tsm_remote_copy_open(struct tsm_remote_copy *c, const struct tsm_group_map *
 int tsm_remote_copy_fetch(struct tsm_remote_copy *c, const struct tsm_fs *fs, const char *folder,
                           const char *scratch, struct tsm_err *err);
 void tsm_remote_copy_close(struct tsm_remote_copy *c); /* accepts and leaves a zeroed struct */
+
+/* The bytes that a backup must leave free at `path`: 0, unless the data is on that disk. Asks the
+ * daemon at opt.url, or without a URL that of `dir`. If it does not tell, `dir` has the default. */
+uint64_t tsm_backup_find_reserve(const struct tsm_fs *fs, struct tsm_client_options opt,
+                                 const char *dir, const char *path);
 
 #endif
