@@ -229,7 +229,7 @@ static int mend_file(struct tsm_rescue *r, const struct tsm_meta *meta,
     int rc = kind == TSM_KIND_TOMBSTONE
                  ? tsm_file_first_fault(r->fs, path, TSM_VERIFY_TOMBSTONES, err)
                  : tsm_repair_unshared(&repair, path, err);
-    bool lost = rc == TSM_ECORRUPT || (f->fault && !repair.damaged);
+    bool lost = rc == TSM_ECORRUPT || (f->fault && (!repair.damaged || kind == TSM_KIND_LOG));
     rc = rc == TSM_ECORRUPT || rc == TSM_ENOTFOUND ? TSM_OK : rc;
     if (rc == TSM_OK && lost && kind != TSM_KIND_LOG)
         rc = set_aside(&repair, path, err);

@@ -93,7 +93,7 @@ static int guess_manifest(struct tsm_ship *s, const char *name, struct tsm_rescu
     if (rc == TSM_OK)
         rc = tsm_pool_get_bytes(s->pool, tsm_ship_list_object(s, name), TSM_MANIFEST_MAX, &remains,
                                 err);
-    rc = rc == TSM_ECORRUPT ? TSM_OK : rc; /* A store may refuse to give it. */
+    rc = rc == TSM_ECORRUPT || rc == TSM_ENOTFOUND ? TSM_OK : rc;
     for (size_t i = 0; i < s->there.n && rc == TSM_OK; i++) {
         if (!tsm_object_add_file(m, &s->there.items[i]))
             continue;
@@ -165,6 +165,13 @@ static int check_empty(struct tsm_ship *s, struct tsm_err *err)
     return empty ? rc : tsm_err_set(err, TSM_EEXISTS, "%s: has data already", s->data);
 }
 
+/* A backup that is forgotten leaves the index first. */
+static bool is_indexed(struct tsm_ship *s, const char *name)
+{
+    return strstr(tsm_buf_cstr(&s->index),
+                  tsm_arena_printf(&s->texts, "%s\n", tsm_ship_list_object(s, name))) != NULL;
+}
+
 static int begin(struct tsm_ship *s, const char *name, struct tsm_err *err)
 {
     struct tsm_rescue r = {.fs = s->fs, .dir = s->data, .say = on_damage, .ctx = s};
@@ -175,9 +182,11 @@ static int begin(struct tsm_ship *s, const char *name, struct tsm_err *err)
     if (rc == TSM_ENOTFOUND && tsm_ship_load(s, err) == TSM_OK && tsm_ship_newest(s, name))
         tsm_err_set(err, rc, "'%s' has generations: name one of them; the newest is %s", name,
                     tsm_ship_newest(s, name));
+    else if (rc == TSM_ENOTFOUND && is_indexed(s, name))
+        rc = tsm_err_set(err, TSM_ECORRUPT, "the backup '%s' has lost its manifest", name);
     else if (rc == TSM_ENOTFOUND)
         tsm_err_set(err, rc, "%s: has no backup '%s'", s->to.url, name);
-    else if (rc == TSM_ECORRUPT && s->skip_corrupt)
+    if (rc == TSM_ECORRUPT && s->skip_corrupt)
         rc = guess_manifest(s, name, &r, &m, err);
     if (rc == TSM_OK)
         rc = tsm_nested_check_restore(s->fs, s->data, "ship", &m.meta, err);

@@ -115,6 +115,9 @@ leave_log() {
     served all
     each_file second second --restore a -d data
     second --restore a -d whole --skip-corrupt
+    mv second/~list/a list
+    rescues 0 second --restore a -d data
+    mv list second/~list/a
     rm second/other/autogen/3/*
     rescues 6000 second --restore a -d data
 }
