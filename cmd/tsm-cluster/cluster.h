@@ -31,7 +31,8 @@ struct tsm_cluster {
     const char *group;          /* restore: its number; NULL: all */
     const char *by;             /* place: the tag that splits the measurement; or NULL */
     uint64_t parts;             /* move: so many of a measurement that is split; 0: all */
-    uint64_t io_limit;          /* move, drain: bytes in a second; 0: none */
+    uint64_t io_limit;          /* move, drain, backup: bytes in a second; 0: none */
+    uint64_t reserve;           /* backup: bytes to leave free at the target */
     bool cancel;                /* drain */
     uint64_t voters;            /* wait: at least so many */
     uint64_t groups;            /* wait: at least so many */

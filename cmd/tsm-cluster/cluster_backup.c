@@ -158,6 +158,8 @@ void tsm_cluster_unpin_generation(void *ctx, const char *folder, const char *suc
 int tsm_cluster_renew(struct tsm_cluster *c, struct tsm_backup_run *r, struct tsm_manifest *m,
                       struct tsm_cluster_renewal *renewal, struct tsm_err *err)
 {
+    r->content.opt.io_limit = c->io_limit;
+    r->content.reserve = c->reserve;
     renewal->cluster = c;
     renewal->folder = r->to;
     renewal->pool = find_pool(m);
@@ -203,6 +205,8 @@ static int open_remote(const struct tsm_cluster *c, struct tsm_backup_run *r,
     r->from = rc == TSM_OK ? tsm_target_name(copy->member) : NULL;
     r->fetch = fetch;
     r->source = copy;
+    copy->io_limit = c->io_limit;
+    copy->reserve = c->reserve;
     copy->m.fs = &tsm_fs_posix;
     return rc;
 }

@@ -1,5 +1,7 @@
 /* tsm-cluster/cluster_generations.c: updates a backup in place, or adds a dated generation. */
 #include "backup/generations.h"
+#include "cli/server.h"
+#include "net/client/remote_copy.h"
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"
 
@@ -54,6 +56,7 @@ int tsm_cluster_backup(struct tsm_cluster *c, struct tsm_err *err)
     struct tsm_generations g = {.fs = &tsm_fs_posix,
                                 .dir = c->operands[0],
                                 .dry_run = c->dry_run,
+                                .io_limit = c->io_limit,
                                 .warn = tsm_cluster_warn,
                                 .unpin = tsm_cluster_unpin_generation,
                                 .ctx = c};
@@ -62,6 +65,12 @@ int tsm_cluster_backup(struct tsm_cluster *c, struct tsm_err *err)
         return tsm_err_set(err, TSM_EUSAGE, "--group is for restore: back one group up with -d");
     if (!*g.dir)
         return tsm_err_set(err, TSM_EUSAGE, "the name of the backup folder must not be empty");
+    struct tsm_client_options daemon = {0};
+    if (c->common.host)
+        daemon = tsm_server_options(&c->common);
+    daemon.url = c->common.host;
+    daemon.timeout = c->timeout;
+    g.reserve = c->reserve = tsm_backup_find_reserve(g.fs, daemon, c->common.data, g.dir);
     int rc = plain ? tsm_generations_refuse_plain(g.fs, g.dir, err)
                    : tsm_generations_begin(&g, err);
     if (rc == TSM_OK)

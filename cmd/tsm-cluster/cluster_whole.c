@@ -140,6 +140,8 @@ static int stage(struct taking *t, struct group *g, const char *scratch, struct 
 {
     struct tsm_cluster_part *part = tsm_cluster_backup_add(&t->b, g->number, g->id);
     struct tsm_backup_run r = {.from = scratch, .to = part->folder, .staged = true};
+    g->copy.io_limit = t->c->io_limit;
+    g->copy.reserve = t->c->reserve;
     g->renewal.member = g->copy.member;
     int rc = tsm_cluster_begin_run(t->c, &r, err);
     if (rc == TSM_OK && scratch)
@@ -168,8 +170,18 @@ static int stage_all(struct taking *t, struct tsm_err *err)
     struct tsm_group_entry entry;
     const char *scratch = tsm_arena_printf(&t->b.arena, "%s/" TSM_CLUSTER_COMING, t->b.dir);
     int rc = TSM_OK;
+    for (struct group *g = t->groups; g && !t->c->reserve; g = g->next) {
+        struct tsm_client_options member = t->client;
+        member.url = tsm_target_name(g->copy.member);
+        t->c->reserve = tsm_backup_find_reserve(t->b.fs, member, NULL, t->b.dir);
+    }
     for (size_t i = 0; rc == TSM_OK && nth_group(t, i, &entry); i++)
         rc = stage(t, group_of(t, &entry), t->c->dry_run ? NULL : scratch, err);
+    if (rc != TSM_ENOSPC || t->c->dry_run)
+        return rc;
+    (void)tsm_fs_remove_tree(t->b.fs, scratch, NULL); /* else the next run does */
+    for (size_t i = 0; i < t->b.n; i++)
+        (void)tsm_backup_discard(t->b.fs, t->b.parts[i].folder, NULL);
     return rc;
 }
 

@@ -9,8 +9,10 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "backup/reserve.h"
 #include "base/alloc.h"
 #include "base/num.h"
+#include "base/wait.h"
 #include "base/banned.h"
 
 enum { PIECE = 1 << 20, DIGITS = 16, PARTS = 4 };
@@ -220,6 +222,7 @@ struct saving {
     const struct tsm_fs *fs;
     const char *path;
     struct tsm_file file;
+    struct tsm_content *paced; /* NULL: a pool keeps the pace */
 };
 
 /* What has the name may be a hard link, and must not be written to. */
@@ -233,15 +236,20 @@ static int create(void *ctx, struct tsm_err *err)
 
 static int write_piece(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
 {
-    return tsm_file_write(&((struct saving *)ctx)->file, p, n, err);
+    struct saving *s = ctx;
+    if (s->paced)
+        tsm_sleep(tsm_rate_delay(&s->paced->due, s->paced->opt.io_limit, n), s->paced->opt.stop);
+    return tsm_file_write(&s->file, p, n, err);
 }
 
 int tsm_content_save(struct tsm_content *c, const struct tsm_backup_file *f, const char *path,
                      struct tsm_err *err)
 {
-    struct saving s = {.fs = c->opt.fs, .path = path};
+    struct saving s = {.fs = c->opt.fs, .path = path, .paced = f->fd >= 0 ? c : NULL};
     struct reading r = {.file = f, .take = write_piece, .rewind = create, .ctx = &s};
-    int rc = read_anywhere(c, &r, err);
+    int rc = tsm_backup_check_room(s.fs, f, path, c->reserve, err);
+    if (rc == TSM_OK)
+        rc = read_anywhere(c, &r, err);
     bool keep = rc == TSM_OK || (rc == TSM_ECORRUPT && c->keep_damaged && r.size);
     int finished = keep ? tsm_file_finish(&s.file, err) : TSM_OK;
     if (finished != TSM_OK)

@@ -15,7 +15,9 @@ struct tsm_content {
     const char *other_profile; /* is tried when the keys of `opt` do not serve; may be NULL */
     struct tsm_pool *first;    /* the caller's; asked before the pool that a file names; or NULL */
     bool keep_damaged;         /* tsm_content_save() leaves wrong bytes, for a repair */
+    uint64_t reserve;          /* bytes that tsm_content_save() leaves free (backup/reserve.h) */
 
+    int64_t due;           /* opt.io_limit also paces the saving of local files */
     struct tsm_pool *pool; /* the last one that was needed */
     char *url;
 };

@@ -1,6 +1,7 @@
 /* backup/folder.c: making a backup in a folder, and a data directory out of it. */
 #include "backup/folder.h"
 
+#include <errno.h>
 #include <inttypes.h>
 
 #include "backup/intact.h"
@@ -337,12 +338,26 @@ static int move_file(struct tsm_backup_run *r, struct tsm_manifest *m, struct ts
     return rc == TSM_OK ? get_file(r, f, to, err) : rc;
 }
 
+/* The empty folder marks the beginning of a backup. */
+static int clear_coming(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    int rc = at(tsm_fs_remove_tree, fs, dir, COMING, err);
+    return rc == TSM_OK ? at(tsm_fs_make_dirs, fs, dir, COMING, err) : rc;
+}
+
+int tsm_backup_discard(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    char *next = tsm_path_join(dir, NEXT_LIST);
+    bool unneeded = fs->stat(fs->ctx, next, &st) == -ENOENT && tsm_layout_has(fs, dir, COMING);
+    tsm_free(next);
+    return unneeded ? clear_coming(fs, dir, err) : TSM_OK;
+}
+
 static int gather(struct tsm_backup_run *r, struct tsm_manifest *m, const struct tsm_manifest *old,
                   struct tsm_err *err)
 {
-    int rc = r->dry_run ? TSM_OK : at(tsm_fs_remove_tree, m->fs, r->to, COMING, err);
-    if (rc == TSM_OK && !r->dry_run)
-        rc = at(tsm_fs_make_dirs, m->fs, r->to, COMING, err);
+    int rc = r->dry_run ? TSM_OK : clear_coming(m->fs, r->to, err);
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++, r->files++) {
         struct tsm_backup_file *f = &m->files[i];
         struct tsm_err cause;
@@ -462,7 +477,7 @@ int tsm_backup_take(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm
     int rc = check_target(r, m, err);
     if (rc == TSM_OK)
         rc = open_target(r, &lock, &old, err);
-    bool fetches = rc == TSM_OK && r->fetch;
+    bool locked = rc == TSM_OK && !r->dry_run, fetches = rc == TSM_OK && r->fetch;
     if (fetches && (rc = tsm_fs_remove_tree(m->fs, scratch, err)) == TSM_OK)
         rc = r->fetch(r, scratch, err);
     if (rc == TSM_OK)
@@ -475,6 +490,8 @@ int tsm_backup_take(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm
     rc = rc == TSM_OK ? removed : rc;
     if (rc == TSM_OK && !r->dry_run)
         rc = commit(r, m, err);
+    if (rc == TSM_ENOSPC && locked)
+        (void)tsm_backup_discard(m->fs, r->to, NULL); /* else the next run does */
     tsm_lock_release(&lock);
     tsm_manifest_release(&old);
     r->done = rc == TSM_OK;

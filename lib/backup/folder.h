@@ -61,6 +61,8 @@ int tsm_backup_hold(const struct tsm_fs *fs, const char *dir, struct tsm_lock *l
  * r->from. TSM_EEXISTS: there is something else. After damage at the source, the result is that of
  * tsm_renewal_result(). */
 int tsm_backup_take(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm_err *err);
+/* Removes the files of a renewal that has failed, unless its manifest counts already. */
+int tsm_backup_discard(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 /* Gives the new folder r->to the manifest and the intact files of the backup r->from. Only a renewal
  * makes it a backup. Every file is read, so that damage does not pass from one to the other. */
 int tsm_backup_seed(struct tsm_backup_run *r, struct tsm_err *err);

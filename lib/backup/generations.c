@@ -197,7 +197,8 @@ int tsm_generations_remove(struct tsm_generations *g, const char *name, struct t
 static int seed_part(struct tsm_generations *g, const char *folder, const char *part,
                      struct tsm_err *err)
 {
-    struct tsm_backup_run r = {.content.opt.fs = g->fs,
+    struct tsm_backup_run r = {.content.opt = {.fs = g->fs, .io_limit = g->io_limit},
+                               .content.reserve = g->reserve,
                                .from = folder,
                                .to = join(g, g->work, part),
                                .fault = g->warn,

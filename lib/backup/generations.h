@@ -15,6 +15,7 @@ struct tsm_generations {
     const struct tsm_fs *fs;
     const char *dir;
     bool dry_run;
+    uint64_t io_limit, reserve; /* as in struct tsm_content */
     void (*warn)(void *ctx, const char *message);
     /* Before the backup `folder` is removed, this callback releases its hold on files in object
      * storage. `successor` is the same raft group's new backup, or NULL until one is committed. */

@@ -1,5 +1,6 @@
 /* ship/send.c: the pool gets the files of a manifest that it does not have. */
 #include "backup/pin.h"
+#include "backup/reserve.h"
 #include "ship/impl.h"
 #include "base/banned.h"
 
@@ -33,6 +34,8 @@ int tsm_ship_send(struct tsm_ship *s, const struct tsm_backup_file *f, struct ts
     int rc = tsm_ship_renew(s, err);
     if (rc == TSM_OK)
         rc = f->fd >= 0 ? map_local(s, f, &m, err) : map_evicted(s, f, &m, err);
+    if (rc == TSM_OK && s->reserve)
+        rc = tsm_backup_check_room(s->fs, f, s->pool->url + strlen("file://"), s->reserve, err);
     if (rc == TSM_OK)
         rc = s->pool->put(s->pool, object, &m, err);
     rc = tsm_map_check(&m, rc, err);

@@ -70,6 +70,7 @@ struct tsm_ship {
     struct tsm_pool *pool;
     struct tsm_s3_key_cache keys;
     struct tsm_content content;
+    uint64_t reserve;              /* bytes that a backup leaves free in a pool that is a folder */
     struct tsm_lock lock;          /* DIR/ship/lock */
     char group[24];                /* of the directory's daemon, when it may have peers */
     bool alone;                    /* it has none at present */

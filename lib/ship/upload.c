@@ -4,6 +4,7 @@
 #include "backup/layout.h"
 #include "backup/pin.h"
 #include "backup/renewal.h"
+#include "net/client/remote_copy.h"
 #include "ship/impl.h"
 #include "store/disk/dir_state.h"
 #include "base/banned.h"
@@ -139,10 +140,30 @@ static int put_backup(struct tsm_ship *s, const char *name, struct tsm_manifest 
     return rc;
 }
 
+static void find_reserves(struct tsm_ship *s)
+{
+    const struct tsm_str scheme = TSM_STR("file://");
+    struct tsm_client_options daemon = {.stop = s->to.stop};
+    s->content.reserve = tsm_backup_find_reserve(s->fs, daemon, s->data, s->data);
+    if (tsm_str_starts(tsm_str_of(s->pool->url), scheme))
+        s->reserve = tsm_backup_find_reserve(s->fs, daemon, s->data, s->pool->url + scheme.n);
+}
+
+/* Objects that were sent stay for the next try, unless they have filled the data's disk. */
+static int send_backup(struct tsm_ship *s, struct tsm_manifest *m, struct tsm_err *err)
+{
+    struct tsm_err cause;
+    int rc = tsm_ship_send_all(s, m, err);
+    if (rc == TSM_ENOSPC && s->reserve && tsm_ship_sweep(s, false, &cause) != TSM_OK)
+        tsm_ship_say(s, TSM_SHIP_PROBLEM, "%s", cause.msg);
+    return rc;
+}
+
 int tsm_ship_backup(struct tsm_ship *s, const char *name, struct tsm_err *err)
 {
     struct tsm_manifest m = {0};
     bool dated = tsm_keep_is_set(&s->keep);
+    find_reserves(s);
     s->everything = !dated && strcmp(name, TSM_SHIP_FINISHED) == 0;
     if (s->everything)
         return tsm_ship_upload(s, err);
@@ -169,7 +190,7 @@ int tsm_ship_backup(struct tsm_ship *s, const char *name, struct tsm_err *err)
     if (rc == TSM_OK)
         rc = tsm_ship_plan_renewal(s, find_earlier(s, base), &m, err);
     if (rc == TSM_OK)
-        rc = tsm_ship_send_all(s, &m, err);
+        rc = send_backup(s, &m, err);
     if (rc == TSM_OK && s->totals.different)
         rc = tsm_err_set(err, TSM_ECORRUPT, "the backup '%s' is not made: it would lack files",
                          name);
