@@ -9,12 +9,13 @@ usage() {
     cat >&2 <<END
 usage: $0 [OPTION]... DATABASE KEEP
 Downsamples the default retention policy, and then sets its duration to KEEP, such as 30d.
-  -n           dry run: show the plan and the shards that would expire
+  -n           dry run: check the data, show the plan and the shards that would expire
   -c COLUMNS   columns after mean(*) AS *, such as 'last(/_total\$/) AS *, max(w) AS w_max'
   -i INTERVAL  of the downsampled values (1h)
   -l DURATION  RESAMPLE FOR: how far back late points are included (6 intervals)
   -p POLICY    for the downsampled values (hourly)
-  -k, -r       keep, or replace, stored values that differ from what the raw points give
+  -k, -r       keep, or replace, stored values that differ from what the raw points give;
+               either also allows other columns than those of an earlier run
   -w DURATION  how long to wait for the server to run a continuous query (70s)
 Environment: TSM_HOST or TSM_DATA; TSM_USER and TSM_PASSWORD of an administrator; SSL_CERT_FILE.
 END
@@ -79,7 +80,13 @@ check_queries() {
         if [[ $on == "$db" && $name == "$query_name" ]]; then
             query_exists=1
         elif writes_into "$text" "$policy"; then
-            refuse "a continuous query with other settings writes into '$policy': $text"
+            [[ $on == "$db" && $name == downsample_+([0-9]) && -n $differing &&
+                $text == *" FROM "@("$db"|"$database").@("$raw"|"$source").* &&
+                $text =~ BY\ time\(([0-9]+[smhd])\) &&
+                $(seconds "${BASH_REMATCH[1]}") == "$step" ]] ||
+                refuse "a continuous query with other settings writes into '$policy': $text" \
+                    $'\nWith -k or -r, this script replaces its own query of the same interval.'
+            former+=("$name")
         elif writes_into "$text" "$raw"; then
             refuse "the results of this query would expire; give it another policy: $text"
         elif [ "$on" = "$db" ]; then
@@ -89,20 +96,25 @@ check_queries() {
 }
 
 # Writes the raw shards' spans to $tmp/shards. As they hold whole intervals, expiry never cuts one.
+# Those of the downsampled values go to $tmp/targets, and both to $tmp/ids as "KIND ID FROM TO".
 check_shards() {
-    local on name from to
+    local id on name from to kind
     list 'SHOW SHARDS'
-    while IFS=$'\t' read -r _ _ on name _ from to _; do
+    while IFS=$'\t' read -r _ id on name _ from to _; do
         unescape on name
         [[ $on != "$db" || $name != "$policy" || -n $query_exists$differing ]] ||
             refuse "'$policy' has other data. Choose another with -p, or use it with -k or -r"
-        [[ $on == "$db" && $name == "$raw" ]] || continue
-        from=$(date -ud "$from" +%s)
-        to=$(date -ud "$to" +%s)
+        [[ $on == "$db" && $name == @("$raw"|"$policy") ]] || continue
+        if [ "$name" = "$raw" ]; then echo "shards $id"; else echo "targets $id"; fi
+        printf '%s\n' "$from" "$to" >&6
+    done <"$tmp/list" >"$tmp/kinds" 6>"$tmp/dates"
+    date -uf "$tmp/dates" +%s | paste -d ' ' "$tmp/kinds" - - | sort >"$tmp/ids"
+    for kind in shards targets; do
+        sed -n "s/^$kind [0-9]* //p" "$tmp/ids" | sort -u -k 1,1n -k 2,2n >"$tmp/$kind"
+    done
+    while read -r from to; do
         ((from % step == 0 && to % step == 0)) || refuse "a shard of '$raw' splits an interval"
-        echo "$from $to"
-    done <"$tmp/list" >"$tmp/shards"
-    sort -u -k 1,1n -k 2,2n -o "$tmp/shards" "$tmp/shards"
+    done <"$tmp/shards"
 }
 
 # No statement tells whether continuous queries run, so this tries one in a scratch database.
@@ -133,11 +145,10 @@ spans() {
 # each_slice COMMAND: sets $from and $slice. A slice lies in one shard, so a field has one type.
 each_slice() {
     local to stop limit
-    check_shards
     while read -r -u 4 from stop; do
         for (( ; from < stop && from < end; from = to)); do
             to=$((from - (from % 86400 + 86400) % 86400 + 86400))
-            for limit in $((from + 100 * step)) "$stop" "$recent" "$end"; do
+            for limit in $((from + 100 * step)) "$stop" "$recent" $((now / step * step)) "$end"; do
                 ((limit <= from || limit >= to)) || to=$limit
             done
             slice="WHERE time >= ${from}s AND time < ${to}s $group"
@@ -146,83 +157,189 @@ each_slice() {
     done 4< <(spans)
 }
 
-# Values are read as CSV, because TSV shows an empty string like a null. Cells keep their quotes.
-commas_to_tabs() {
-    awk -F '"' -v OFS='"' '{
-        while (NF && NF % 2 == 0 && (getline more) > 0) $0 = $0 "\\n" more
-        gsub(/\t/, "\\t"); for (i = 1; i <= NF; i += 2) gsub(/,/, "\t", $i); print }'
-}
-
-# fetch KIND STATEMENTS: writes $tmp/KIND, with a line "MEASUREMENT TAG… FIELD TIME KIND VALUE" for
-# each value. In the answer, the columns before "time" are the measurement and its tags.
+# fetch KIND STATEMENTS: writes $tmp/KIND, with a line "SERIES FIELD SECONDS KIND VALUE" for each
+# value. The cells are in line protocol, which has the types. Tabs and newlines are as in URLs.
 fetch() {
-    ask "$2" -f csv | commas_to_tabs | awk -F '\t' -v OFS='\t' -v kind="$1" '
-        !NF { time = 0; next }
-        !time { for (i = split($0, name, FS); i; i--) if ($i == "time") time = i
-                if (time < 2) exit 1; next }
-        { series = $1
-          for (i = 2; i < time; i++) if ($i != "") series = series OFS name[i] "=" $i
-          for (i = time + 1; i <= NF; i++)
-              if ($i != "" && (kind != "counted" || $i > 0)) print series, name[i], $time, kind, $i
+    [ -n "$2" ] || { : >"$tmp/$1" && return; }
+    ask "$2" -f line | sed 's/%/%25/g; s/\t/%09/g' | awk -v OFS='\t' -v kind="$1" '
+        function take(n, s) { s = substr(rest, 1, n); rest = substr(rest, n + 2); return s }
+        { rest = $0; series = take(match(rest, /[^\\] /))
+          for (n = 0; match(rest, /[^\\]=/); value[n] = take(RLENGTH)) {
+              field[++n] = take(RSTART)
+              while (!match(rest, /^[^", ]+/) && !match(rest, /^"([^"\\]|\\.)*"/))
+                  if ((getline more) > 0) rest = rest "%0A" more; else exit 1 }
+          sub(/000000000$/, "", rest)
+          for (; n; n--)
+              if (kind value[n] != "counted0i") print series, field[n], rest, kind, value[n]
         }' >"$tmp/$1"
 }
-fetch_stored() { fetch stored "SELECT last(*) AS * FROM $target./.*/ $slice"; }
+decode() { sed 's/%09/\t/g; s/%0A/\n/g; s/%25/%/g'; }
+examples() {
+    local series field time rest
+    echo 'such as:'
+    head -n 5 "$tmp/$1" | while IFS=$'\t' read -r series field time rest; do
+        printf '%s\t%s\t%s\t%s\n' "$series" "$field" "$(date -ud "@$time" +%FT%TZ)" "$rest"
+    done | decode
+}
+fetch_stored() { fetch stored "${target_shard_s:+SELECT last(*) AS * FROM $target./.*/ $slice}"; }
 fetch_wanted() { fetch wanted "SELECT $columns FROM $source./.*/ $slice"; }
-store() { list "$select_into $slice"; }
 
-# match FILE…: lists their values that are not stored in $tmp/missing, and the unequal ones in
-# $tmp/unequal. The last digits of a mean depend on the order of its sum.
+# Sets $whole, if raw points have expired: those that are before this time now came later.
+# A downsampled shard is made after a raw one of its own or an earlier time. If no such one is left,
+# they have expired. Ids rise within a raft group, whose number stands before their last 9 digits.
+find_expired() {
+    whole=$(awk -v now="$now" '
+        $1 == "shards" { id[++n] = $2; from[n] = $3; next }
+        { for (i = n; i; i--) if (id[i] < $2 && id[i] >= $2 - $2 % 1e9 && from[i] < $4) next }
+        $4 <= now && (whole == "" || $4 > whole) { whole = $4 }
+        END { print whole }' "$tmp/ids")
+    : >"$tmp/starts"
+    [[ -n $looking_back && -n $whole ]] || return 0
+    # "SERIES FROM TO": intervals in which the previous reading of a field may have expired.
+    each_slice print_counted | awk -F '\t' -v OFS='\t' -v whole="$whole" -v end="$end" '
+        { key = $1 FS $2; series[key] = $1 }
+        $3 < whole { late[key] }
+        $3 >= whole && !(key in first) { first[key] = $3 }
+        END { for (key in series) { to = key in first ? first[key] : end
+                  print series[key], key in late ? whole : to, to } }' >"$tmp/starts"
+}
+print_counted() { fetch_counted; cat "$tmp/counted"; }
+
+# match FILE…: compares their values with the stored ones, and lists them in $tmp:
+#   missing  not stored                    lost     missing, and no column gives it
+#   kept     differs, but partly expired   unequal  differs otherwise
+#   writes   to be stored
+# The last digits of a mean depend on the order of its sum.
 match() {
-    (cd "$tmp" && : >missing && : >unequal && sort stored "$@" | awk -F '\t' '
-        function near(a, b) { return a == a + 0 && b == b + 0 && (a b) ~ /[.e]/ &&
-            (a - b) ^ 2 <= 1e-22 * a ^ 2 + 1e-30 }
-        function finish() { if (key != "" && stored == "") print key >"missing" }
-        { kind = $(NF - 1); this = substr($0, 1, length($0) - length(kind $NF) - 2) }
-        this != key { finish(); key = this; stored = "" }
-        kind == "stored" { stored = $NF }
-        kind == "wanted" && stored != "" && stored "" != $NF "" && !near(stored, $NF) {
-            print key "\tstored: " stored "\tfrom raw points: " $NF >"unequal" }
-        END { finish() }')
+    local replace=$differing
+    ((from < recent)) || replace=r
+    : >"$tmp/back"
+    [ ! -s "$tmp/starts" ] ||
+        fetch back "SELECT count(/^\$/) AS *$looking_back FROM $source./.*/ $slice"
+    (cd "$tmp" && for name in missing lost unequal kept writes; do : >$name; done &&
+        sort stored back "$@" | awk -F '\t' -v whole="$whole" -v replace="$replace" '
+        function near(a, b) { sub(/[iu]$/, "", a); sub(/[iu]$/, "", b)
+            return a "" == b "" || (a b) ~ /^[-+.e0-9]+$/ && (a b) ~ /[.e]/ &&
+                (a - b) ^ 2 <= 1e-22 * a ^ 2 + 1e-30 }
+        function partial(i) { for (i = back * n[$1]; i; i--)
+                if ($3 >= from[$1, i] && $3 <= to[$1, i]) return 1
+            return whole != "" && $3 < whole }
+        function finish() { if (stored != "" || !wanted && !counted) return
+            print key >"missing"; if (!wanted) print key >"lost" }
+        NF == 3 { from[$1, ++n[$1]] = $2; to[$1, n[$1]] = $3; next }
+        $1 FS $2 FS $3 != key { finish(); key = $1 FS $2 FS $3
+            stored = ""; back = counted = wanted = 0 }
+        { back += $4 == "back"; counted += $4 == "counted"; wanted += $4 == "wanted" }
+        $4 == "stored" { stored = $5 }
+        wanted && stored == "" { print >"writes" }
+        wanted && stored != "" && !near(stored, $5) { file = partial() ? "kept" : "unequal"
+            print key "\tstored: " stored "\tfrom raw points: " $5 >file
+            if (file == "unequal" && replace == "r") print >"writes" }
+        END { finish() }' starts -)
+}
+differ() {
+    fail "values differ, $(examples unequal)"$'\n'"If raw points were removed, -k keeps the" \
+        "stored values. If points came late, -r overwrites them for good."
 }
 
-# A stored value that differs may be the only whole one, so its slice is not written without -r.
-backfill() {
-    ((from < recent)) || return 0
+# A stored value that differs may be the only whole one, so only the chosen values are written.
+store() {
     fetch_stored
-    if [[ -s $tmp/stored && $differing != r ]]; then
-        fetch_wanted
-        match wanted
-        [[ -s $tmp/missing && ! -s $tmp/unequal ]] || return 0
-    fi
-    store
+    [ -s "$tmp/stored" ] || { list "$select_into $slice" && return; }
+    fetch_wanted
+    match wanted
+    [ ! -s "$tmp/writes" ] || awk -F '\t' '{ print $1, $2 "=" $5, $3 }' "$tmp/writes" | decode |
+        tsm-ingest -q -b "$db" -p "$policy" --precision s
 }
+backfill() { ((from >= recent)) || store; }
 
 # The counts name each field with each of its types, so they show what a wildcard leaves out.
-# A second source, which matches nothing, makes tsm-query print the measurement.
 plan_counts() {
     local name field type
+    counts=()
     list "SHOW FIELD KEYS FROM $source./.*/"
     while IFS=$'\t' read -r name field type; do
         unescape name field
-        field=$(quote "$field") name="$type $source.$(quote "$name"), $source./^\$/"
+        field=$(quote "$field") name="$type $source.$(quote "$name")"
         counts[$name]+=", count($field::$type) AS $field"
     done <"$tmp/list"
 }
 
-# Recent intervals still get points. They are stored after they are counted, and need only exist.
-compare() {
+fetch_counted() {
     local key all=
     for key in "${!counts[@]}"; do all+="SELECT${counts[$key]#,} FROM ${key#* } $slice;"; done
-    [ -n "$all" ] || return 0
     fetch counted "$all"
-    if ((from < recent)); then fetch_wanted; else : >"$tmp/wanted" && store; fi
+}
+
+# Only reads. Prints the values that the script or the continuous query would write.
+survey() {
+    fetch_counted
+    [[ -s $tmp/counted || -n $looking_back ]] || return 0
+    fetch_wanted
     fetch_stored
     match counted wanted
-    [[ ! -s $tmp/unequal || $differing == k ]] ||
-        fail $'values differ, such as:\n'"$(head -n 5 "$tmp/unequal")"$'\n'"If raw points were" \
-            "removed, -k keeps the stored values. If points came late, -r overwrites them for good."
-    [ ! -s "$tmp/missing" ] || fail $'values are missing, such as:\n'"$(head -n 5 "$tmp/missing")"
+    [[ ! -s $tmp/unequal || -n $differing ]] || ((from >= recent)) || differ
+    [ ! -s "$tmp/lost" ] || ((from + step > now)) || fail "values are missing, $(examples lost)"
+    [ ! -s "$tmp/kept" ] || cat "$tmp/kept" >>"$tmp/all_kept"
+    if ((from < recent)); then cat "$tmp/writes"; else cat "$tmp/wanted"; fi
+}
+stored_types() {
+    local first from to slice
+    read -r first _ <"$tmp/shards" || return 0
+    while read -r -u 4 from to; do
+        ((to > first)) || continue
+        slice="WHERE time >= ${from}s AND time < ${to}s"
+        fetch_stored
+        cat "$tmp/stored"
+    done 4<"$tmp/targets"
+}
+
+# A field has one type in a shard. New shards begin at multiples of their length since the year 1.
+check_data() {
+    local end=$((now / step * step + step)) recent=$((now / step * step - late_s))
+    plan_counts
+    find_expired
+    { tr ' ' '\t' <"$tmp/targets"; stored_types; each_slice survey; } |
+        awk -F '\t' -v OFS='\t' -v size="${target_shard_s:-$shard_s}" '
+        NF == 2 { from[++n] = $1; to[n] = $2; next }
+        !($3 in shard) { shard[$3] = int(($3 + 62135596800) / size)
+            for (i = n; i; i--) if ($3 >= from[i] && $3 < to[i]) shard[$3] = -i }
+        { name = substr($1, 1, match($1 ",", /[^\\],/)); key = name FS $2 FS shard[$3]
+          type = $5 ~ /^"/ ? "string" : $5 ~ /^[tf]/ ? "boolean" : $5 ~ /i$/ ? "integer" : \
+              $5 ~ /u$/ ? "unsigned" : "float" }
+        !(key in has) { has[key] = type }
+        has[key] != type && !told[key]++ { print name, $2, $3, type " beside " has[key] }
+        ' >"$tmp/conflicts"
+    [ ! -s "$tmp/conflicts" ] ||
+        fail "types conflict in a shard of '$policy', $(examples conflicts)"$'\n'"Give the column" \
+            "another name, or keep its type: last(x) * 1.0 AS x is a float."
+    [ ! -s "$tmp/all_kept" ] || echo "${0##*/}: warning: stored values stay, as their raw points" \
+        "have partly expired: $(wc -l <"$tmp/all_kept"), $(examples all_kept)" >&2
+}
+
+# Recent intervals still get points. They are stored after they are counted, and need only exist.
+compare() {
+    fetch_counted
+    [[ -s $tmp/counted || -n $looking_back ]] || return 0
+    if ((from < recent)); then fetch_wanted; else store; : >"$tmp/wanted"; fi
+    fetch_stored
+    match counted wanted
+    [[ ! -s $tmp/unequal || $differing == k ]] || differ
+    [ ! -s "$tmp/missing" ] || fail "values are missing, $(examples missing)"
     compared=$((compared + $(wc -l <"$tmp/stored")))
+}
+
+# calls NAMES COLUMNS: whether they have such a function, which is then in BASH_REMATCH[2].
+calls() { [[ $(sed -E 's/"([^"\\]|\\.)*"//g' <<<"${2,,}") =~ (^|[^a-z_])($1)[[:space:]]*\( ]]; }
+check_functions() {
+    local advice='Apply it when you query the downsampled values'
+    local names='integral|elapsed|cumulative_sum|[a-z_]*(difference|derivative|moving_average)'
+    calls "$names|(holt|relative|kaufmans|chande)_[a-z_]*" "$columns" || return 0
+    case ${BASH_REMATCH[2]} in
+    integral) advice="For watt-hours use time_weighted_mean(w) * $step / 3600 AS wh" ;;
+    *difference | *derivative) advice+=', or use increase(x) for a counter' ;;
+    esac
+    refuse "the value of ${BASH_REMATCH[2]}() depends on the range that is computed. $advice."
 }
 
 # Beside AS *, the server ignores a column that suits no measurement, so each is tried alone.
@@ -237,6 +354,7 @@ check_columns() {
         [ -s "$tmp/tried" ] || refuse "no measurement gives a value for${column#,}"
         [[ ${column,,} =~ [[:space:]\)]as[[:space:]\"*]|\(\ *[*/] ]] ||
             refuse "give${column#,} the name of a field with AS"
+        if calls 'increase|time_weighted_mean' "$column"; then looking_back+=$column; fi
         column=
     done 5< <([[ $columns != *,* ]] || echo "${columns#*,},")
     [ -z "$column" ] || fail "$(<"$tmp/errors")"
@@ -258,6 +376,7 @@ done
 shift $((OPTIND - 1))
 [[ $# -eq 2 && -n $1 && -n $policy && ${#differing} -le 1 ]] || usage
 db=$1 keep=$2 raw='' target_shard_s='' query_exists='' compared=0
+looking_back='' former=() undo=''
 declare -A counts=()
 step=$(seconds "$interval")
 late_s=$(seconds "${late:-$((6 * step))s}")
@@ -266,8 +385,10 @@ wait_s=$(seconds "$wait")
 ((86400 % step == 0)) || refuse "the interval must divide a day"
 ((late_s % step == 0 && late_s > step)) || refuse "-l must be two or more whole intervals"
 ((keep_s > late_s)) || refuse "raw points must be kept longer than RESAMPLE FOR (-l ${late_s}s)"
+check_functions
 tmp=$(mktemp -d)
-trap 'rm -rf "$tmp"; echo "The retention of the raw points is unchanged." >&2' EXIT
+trap '[ -z "$undo" ] || (change "$undo") >&2 || echo "Both queries run: repeat the command." >&2
+    rm -rf "$tmp"; echo "The retention of the raw points is unchanged." >&2' EXIT
 
 check_policies
 database=$(quote "$db") source=$(quote "$raw") target=$(quote "$policy")
@@ -281,6 +402,7 @@ check_shards
 server_time
 list "SELECT $columns FROM $source./.*/ WHERE time > now() - 1s $group" # checks the syntax
 check_columns
+check_data
 [ -n "$dry" ] || check_server
 
 change() { echo "$1" && { [ -n "$dry" ] || ask "$1"; }; }
@@ -289,17 +411,24 @@ shards="SHARD DURATION ${shard_s}s"
 [ -n "$target_shard_s" ] ||
     change "CREATE RETENTION POLICY $target ON $database DURATION INF REPLICATION 1 $shards"
 change "CREATE CONTINUOUS QUERY $query_name ON $database $query"
+# The former query runs until the new one has proved itself.
+[[ -z ${former[*]} || -n $query_exists ]] || undo="DROP CONTINUOUS QUERY $query_name ON $database"
 echo "Backfill and comparison; raw shards: $(wc -l <"$tmp/shards")"
 if [ -z "$dry" ]; then
     # The time is read after the query exists, so the query computes all that ends later.
     server_time
-    query_exists=1 end=$((now / step * step))
+    query_exists=1 target_shard_s=${target_shard_s:-$shard_s} end=$((now / step * step))
     recent=$((end - late_s))
+    check_shards
+    find_expired
     each_slice backfill
+    check_shards
     plan_counts
     each_slice compare
     echo "Nothing is missing; downsampled values: $compared"
-    trap 'rm -rf "$tmp"' EXIT
 fi
+undo=
+for name in "${former[@]}"; do change "DROP CONTINUOUS QUERY $name ON $database"; done
+[ -n "$dry" ] || trap 'rm -rf "$tmp"' EXIT
 echo "$shorten"
 tsm-query -b "$db" -f table ${dry:+-n} "$shorten"

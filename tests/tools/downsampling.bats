@@ -13,6 +13,7 @@ q() { "$BUILD/tsm-query" -b "${db:-x}" --no-header "$@"; }
 points() { printf '%s\n' "$@" | tsm-ingest -q -b "${db:-x}" --precision s; }
 unlimited() { q 'SHOW RETENTION POLICIES' | grep '^autogen,0s,'; }
 limited() { q 'SHOW RETENTION POLICIES' | grep '^autogen,720h'; }
+queries() { q 'SHOW CONTINUOUS QUERIES' | sed -n /downsample_/p; }
 expired() { [ -z "$(q "SELECT * FROM m WHERE time < '2025-01-01'")" ]; }
 
 # hourly 'MEASUREMENT [CONDITION]' 'LINE|LINE…'
@@ -73,6 +74,11 @@ stops() {
     stops 2 'value for max(wat)' -c 'percentile(v, 95) AS "a,b", max(wat) AS v, min(v)' x 30d
     stops 2 'with AS' -c 'last(v)' x 30d
     stops 2 'value for last(/_totl' -c 'max(*)' -c 'last(/_totl$/) AS *' x 30d
+    stops 2 'use time_weighted_mean(w) * 900 / 3600' -i 15m -c '2*INTEGRAL (v, 1h) AS wh' x 30d
+    stops 2 'increase(x)' -c 'non_negative_difference(last(v)) AS d' x 30d
+    stops 2 'depends on the range' -c 'cumulative_sum(sum(v)) AS d' x 30d
+    stops 0 ALTER -n -c 'max(v) AS "integral(v)"' x 30d
+    stops 1 'values are missing' -n -c 'stddev(v) AS v' x 30d
     cmp data/meta/meta.db before
     q 'CREATE CONTINUOUS QUERY c ON x BEGIN SELECT sum(v) INTO n FROM m GROUP BY time(1w) END'
     stops 2 'would expire' x 30d
@@ -105,27 +111,34 @@ stops() {
     hourly n "n v=false $T"
     hourly /^o/ "$odd $T"
     hourly early 'early peak=3,v=1,w=3 -3600'
+    q "ALTER RETENTION POLICY \"r p\" ON \"${db//\"/\\\"}\" DURATION INF"
+    points "${odd/=1,/=5,} $T" $'text w="%0A\n=\\\\",x=1 '$T
+    downsample -r -c 'last(/_total$/) AS *, max(w) AS peak' "$db" 30d
+    hourly /^o/ "${odd/=1,/=5,} $T"
+    hourly text 'text w="%0A|=\\",x=1 '$T
     run -2 downsample -n "$db" 30d
     [[ $output == *'other settings'* ]]
     downsample -p 'by "day"' -i 1d "$db" 30d
 }
 
-@test "two types in one downsampled shard stop it, also the second time" {
+@test "two types in one downsampled shard stop it, also in a dry run" {
     serve
     sample
     points "m,h=a v=\"on\" $((T + 86400))"
     q 'CREATE RETENTION POLICY hourly ON x DURATION INF REPLICATION 1 SHARD DURATION 1w'
     stops 2 'needs SHARD DURATION' x 30d
     q 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 1w'
+    stops 1 conflict -n x 30d
     stops 1 conflict x 30d
-    stops 1 conflict x 30d
+    [ -z "$(queries)" ]
 }
 
 @test "the comparison finds a lost measurement, series, field or hour, and a wrong value" {
     serve
     sample
     points "n v=1,e=\"\" $T"
-    hook '[[ $text != "SHOW FIELD KEYS"* ]] || tsm-query -b x "$LOSS" &>/dev/null'
+    hook '[[ $text != *"QUERY downsample"* ]] || touch created
+        [[ $text != "SHOW FIELD KEYS"* ]] || (rm created && tsm-query -b x "$LOSS") &>/dev/null'
     for loss in 'DELETE FROM hourly.n' "DELETE FROM hourly.m WHERE h = 'b'" \
         'DROP FIELD e FROM hourly.n' "DELETE FROM hourly.m WHERE time > ${T}s"; do
         LOSS=$loss stops 1 'values are missing' x 30d
@@ -152,18 +165,61 @@ stops() {
     downsample x 30d
     q "ALTER RETENTION POLICY autogen ON x DURATION INF; DELETE FROM autogen.m WHERE time <= ${T}s"
     stops 1 'values differ' x 30d
+    stops 1 'values differ' -n x 30d
+    points "m,h=d v=1 $T"
     downsample -k x 30d
+    hourly m "$HOURS|m,h=d v=1 $T"
+    q 'ALTER RETENTION POLICY autogen ON x DURATION INF'
+    points "m,h=d v=3 $((T + 1))" "m,h=a v=1 $T"
+    downsample -r x 30d
     stop 0
     serve --retention-interval 100ms
     wait_until expired
     downsample x 30d
     q 'ALTER RETENTION POLICY autogen ON x DURATION INF'
     points "m,h=b v=9 $((T + 5))" "m,h=c v=1 $T"
-    stops 1 'values differ' x 30d
-    stops 1 'values are missing' -k x 30d
-    hourly m "$HOURS"
-    downsample -r x 30d
-    hourly m "${HOURS/v=5/v=9}|m,h=c v=1 $T"
+    run -0 downsample -r x 30d
+    [[ $output == *'partly expired: 1,'*'stored: 5'* ]]
+    hourly m "$HOURS|m,h=c v=1 $T|m,h=d v=2 $T"
+}
+
+@test "-r keeps the values that need an expired reading, and replaces those beside them" {
+    local t=$(($(date +%s) / 86400 * 86400 - 2 * 86400))
+    local columns='increase(v) AS up, time_weighted_mean(v) AS held'
+    serve --retention-interval 100ms
+    q 'CREATE DATABASE x WITH SHARD DURATION 1d NAME autogen'
+    points "m v=10 $((t - 3 * 86400))" "m v=20 $((t + 1800))" "m v=30 $((t + 3600))"
+    downsample -c "$columns" x 4d
+    gone() { [ -z "$(q "SELECT v FROM m WHERE time < ${t}s")" ]; }
+    wait_until gone
+    stop 0
+    serve
+    q 'ALTER RETENTION POLICY autogen ON x DURATION INF'
+    points "m v=22 $((t + 1800))"
+    run -0 downsample -r -c "$columns" x 4d
+    [[ $output == *'partly expired: 2,'* ]]
+    hourly "m WHERE time >= ${t}s AND time <= ${t}s + 1h" \
+        "m held=15,up=10,v=22 $t|m held=30,up=8,v=30 $((t + 3600))"
+}
+
+@test "the former query stays until new columns have succeeded" {
+    local t=$(($(date +%s) / 3600 * 3600 - 3600)) before
+    serve
+    q 'CREATE DATABASE x WITH SHARD DURATION 1d NAME autogen'
+    points "m n=1i $t" "m n=2i $((t + 1))"
+    downsample x 30d
+    q 'ALTER RETENTION POLICY autogen ON x DURATION INF'
+    before=$(queries)
+    stops 1 'integer beside float' -n -k -c 'last(n) AS n' x 30d
+    stops 2 'other settings' -k -i 30m x 30d
+    stops 0 'DROP CONTINUOUS' -n -k -c 'last(n) * 1.0 AS n' x 30d
+    hook '[[ $text != *"QUERY downsample"* ]] || touch created
+        [[ $text != "SHOW FIELD KEYS"* || ! -e created || -z $FAIL ]] || exit 1'
+    FAIL=1 stops 1 'DROP CONTINUOUS' -k -c 'last(n) * 1.0 AS n' x 30d
+    [ "$(queries)" = "$before" ]
+    downsample -k -c 'last(n) * 1.0 AS n' x 30d
+    [[ $(queries) == *'last(n)'* && $(queries | wc -l) == 1 ]]
+    hourly m "m n=2 $t"
 }
 
 @test "after a kill before any statement that changes something, it can be repeated" {
