@@ -2,7 +2,14 @@
 #include "edit/impl.h"
 #include "influxql/extension.h"
 #include "influxql/parser.h"
+#include "query/plan/keep_names.h"
+#include "query/schedule.h"
 #include "base/banned.h"
+
+struct report {
+    const struct tsm_editor *e;
+    struct tsm_err refusal;
+};
 
 struct search {
     const struct tsm_editor *e;
@@ -92,10 +99,58 @@ static bool add_target(struct search *s, const struct tsm_select *q, struct tsm_
     return breaks;
 }
 
-static void take_query(void *edit, const struct tsm_series_head *h, const struct tsm_cells *cells,
+/* Whether q downsamples into another policy, and the edit's measurement is among its results.
+ * An editor has no catalog, so it does not ask whether the source expires yet. */
+static bool is_downsampled(const struct search *s, const struct tsm_select *q)
+{
+    const struct tsm_source *t = q->target;
+    bool found = false;
+    for (size_t i = 0; t && i < q->nsources; i++) {
+        const struct tsm_source *from = &q->sources[i];
+        struct tsm_source result = t->name.n ? *t : *from;
+        result.database = t->database;
+        found |= is_ours(s, &result) &&
+                 !(tsm_str_eq(from->database, t->database) && tsm_str_eq(from->rp, t->rp));
+    }
+    return found && tsm_select_keeps_names(q);
+}
+
+/* The query would write its own rows beside those that the edit has moved. */
+static void guard_downsampled(struct report *r, const struct tsm_continuous_clauses *query,
+                              struct tsm_str name)
+{
+    const struct tsm_editor *e = r->e;
+    const char *rp = NULL;
+    struct tsm_schedule s;
+    for (size_t i = 0; i < e->reader.npolicies; i++) {
+        const struct tsm_edit_policy *p = &e->reader.policies[i];
+        if (p->edited && tsm_str_eq(p->name, query->select->target->rp))
+            rp = p->name.p;
+    }
+    if (!rp || e->reader.chosen || tsm_schedule_of(query, &s, NULL) != TSM_OK || s.interval <= 0)
+        return;
+    bool uneven = s.months.length || (s.zone && s.interval > TSM_HOUR);
+    if (e->command.by && (uneven || e->command.by % s.interval))
+        tsm_err_set(&r->refusal, TSM_ECONFLICT,
+                    "the values in retention policy %s would leave the intervals of continuous "
+                    "query %.*s, and be counted twice: name the policy of the raw points with -p",
+                    rp, (int)name.n, name.p);
+    if (e->command.verb != TSM_EDIT_FIELD_TO_TAG)
+        return;
+    struct tsm_buf text = {0};
+    tsm_buf_printf(&text,
+                   "retention policy %s has the results of continuous query %.*s: an interval in "
+                   "which %s changed gets only one tag, and may be counted twice; where raw points "
+                   "remain, delete these results and downsample again",
+                   rp, (int)name.n, name.p, e->command.tag->p);
+    e->opt->warn(e->opt->ctx, tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+}
+
+static void take_query(void *report, const struct tsm_series_head *h, const struct tsm_cells *cells,
                        size_t row)
 {
-    const struct tsm_editor *e = edit;
+    const struct tsm_editor *e = ((struct report *)report)->e;
     const struct tsm_edit_command *c = &e->command;
     struct search s = {e, h->name, c->tag->n ? *c->tag : *c->field, false};
     struct tsm_str name = tsm_copier_cell(h, cells, 0, row);
@@ -113,10 +168,14 @@ static void take_query(void *edit, const struct tsm_series_head *h, const struct
         (breaks ? e->opt->warn : e->opt->notify)(e->opt->ctx, tsm_buf_cstr(&text));
         tsm_buf_release(&text);
     }
+    if (q && is_downsampled(&s, q))
+        guard_downsampled(report, &ast.statements->u.continuous, name);
     tsm_ast_release(&ast);
 }
 
 int tsm_edit_report_continuous(struct tsm_editor *e, struct tsm_err *err)
 {
-    return tsm_edit_query(&e->reader, TSM_STR("SHOW CONTINUOUS QUERIES"), take_query, e, err);
+    struct report r = {.e = e};
+    int rc = tsm_edit_query(&e->reader, TSM_STR("SHOW CONTINUOUS QUERIES"), take_query, &r, err);
+    return rc || !r.refusal.code ? rc : tsm_err_set(err, r.refusal.code, "%s", r.refusal.msg);
 }

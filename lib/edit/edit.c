@@ -443,8 +443,8 @@ static int save(struct tsm_editor *e, const struct tsm_edit_arguments *r, struct
         rc = tsm_edit_gather(e, err);
     if (rc == TSM_OK) /* fails if another edit has changed what was being read */
         rc = tsm_edit_watch(e, err);
-    if (rc == TSM_OK && e->result->values && (rc = keep_placement(e, err)) == TSM_OK)
-        rc = tsm_edit_report_continuous(e, err);
+    if (rc == TSM_OK && e->result->values && (rc = tsm_edit_report_continuous(e, err)) == TSM_OK)
+        rc = keep_placement(e, err);
     if (e->opt->dry_run ||
         (rc == TSM_OK && e->result->values && (rc = tsm_edit_adopt_file(e, err)) == TSM_OK))
         return rc;

@@ -542,6 +542,7 @@ static int read_all(struct gather *g, struct tsm_err *err)
         struct tsm_copier_shards shards = g->targets = (struct tsm_copier_shards){0};
         g->policy = &e->reader.policies[p];
         g->latest = INT64_MIN;
+        uint64_t before = g->rule.values;
         rc = list_shards(g, TSM_BEFORE, &shards, err);
         if (rc == TSM_OK && e->command.by && !g->counts_only)
             rc = list_shards(g, TSM_AFTER, &g->targets, err);
@@ -549,6 +550,7 @@ static int read_all(struct gather *g, struct tsm_err *err)
             g->shard = shards.items[i];
             rc = read_shard(g, err);
         }
+        e->reader.policies[p].edited |= g->rule.values > before;
         if (rc == TSM_OK && e->command.by > 0 && g->latest > e->opt->now())
             rc = tsm_edit_prepare(
                 e, (struct tsm_edit_plan){.rp = g->policy->name, .latest = g->latest}, err);

@@ -138,7 +138,8 @@ struct tsm_edit_search {
 int tsm_edit_find_results(const struct tsm_edit_search *q, struct tsm_editor *e,
                           struct tsm_err *err);
 
-/* continuous.c: reports the continuous queries that use what the command changes. */
+/* continuous.c: reports the continuous queries that use what the command changes. Returns
+ * TSM_ECONFLICT if shift-time would move downsampled values off their intervals. */
 int tsm_edit_report_continuous(struct tsm_editor *e, struct tsm_err *err);
 
 #endif

@@ -70,6 +70,7 @@ int tsm_edit_reader_open(struct tsm_edit_reader *r, const struct tsm_edit_store 
         if (tsm_str_eq(r->policies[i].name, tsm_str_of(rp))) {
             r->policies[0] = r->policies[i];
             r->npolicies = 1;
+            r->chosen = true;
             return TSM_OK;
         }
     }

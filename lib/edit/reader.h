@@ -10,7 +10,8 @@
 struct tsm_edit_policy {
     struct tsm_str name;
     int64_t duration, shard_duration;
-    bool mixed; /* A field has several types across the edit's source and target measurements. */
+    bool mixed;  /* A field has several types across the edit's source and target measurements. */
+    bool edited; /* tsm_edit_gather() has found values to change in it. */
 };
 
 struct tsm_edit_reader {
@@ -18,6 +19,7 @@ struct tsm_edit_reader {
     struct tsm_str database;
     struct tsm_edit_policy *policies;
     size_t npolicies, cappolicies;
+    bool chosen; /* The user has named the policy. */
     struct tsm_arena arena;
 };
 

@@ -684,6 +684,22 @@ shift_over_borders() {
     has 'm v=1 1' 'm v=2.5 2' 'o count=2i,mean=1.75,peak=2.5 0'
 }
 
+@test "shift-time keeps downsampled values on their intervals, and field-to-tag warns of them" {
+    local select='SELECT sum(*) AS * INTO hourly.:MEASUREMENT FROM /./'
+    store 'm v=1,site="a" 1' 'n v=1 1'
+    tsm-query "CREATE RETENTION POLICY hourly ON x DURATION INF REPLICATION 1; $select;
+        CREATE CONTINUOUS QUERY c ON x BEGIN $select GROUP BY time(1h), * END"
+    run -1 tsm-edit -n shift-time m moved --by=-10m
+    run -1 tsm-edit shift-time m moved --by=-10m
+    [[ $output == *'policy hourly would leave the intervals'*-p* ]]
+    [ -z "$(tsm-query 'SELECT v FROM moved, hourly.moved')" ]
+    tsm-edit -n shift-time m moved --by=-2h
+    tsm-edit -n --where 'time > 0' shift-time m moved --by=10m
+    tsm-edit -p hourly shift-time n moved --by=10m
+    run -0 tsm-edit -q field-to-tag m site
+    [[ $output == *'policy hourly'*'site changed'*'counted twice'* ]]
+}
+
 # holders MEASUREMENT: the nodes of two_groups that have points of it.
 holders() {
     for n in 0 1; do
