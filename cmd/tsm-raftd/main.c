@@ -18,6 +18,7 @@
 #include "cluster/data_node.h"
 #include "cluster/recovery/folders.h"
 #include "influxql/parser.h"
+#include "query/continuous_list.h"
 #include "query/expr/feature.h"
 #include "meta/dense_guard.h"
 #include "meta/meta_db.h"
@@ -301,22 +302,33 @@ static int open_node(struct tsm_data_node_options *o, struct tsm_data_node **nod
     return rc;
 }
 
-static void warn_of_extension(struct tsm_str database, const struct tsm_continuous *c)
+static const char *name_on(struct tsm_buf *out, struct tsm_str name, struct tsm_str database)
 {
-    struct tsm_ast ast;
-    struct tsm_feature form = {0};
-    if (tsm_parse_query(c->query, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
-        ast.statements->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
-        form = tsm_select_feature(ast.statements->u.continuous.select);
-    tsm_ast_release(&ast);
+    tsm_buf_reset(out);
+    tsm_quote_ident(out, name);
+    tsm_buf_puts(out, " ON ");
+    tsm_quote_ident(out, database);
+    return tsm_buf_cstr(out);
+}
+
+static void warn_of_extension(const struct tsm_continuous_item *q)
+{
+    struct tsm_feature form = q->select ? tsm_select_feature(q->select) : (struct tsm_feature){0};
     if (!form.level)
         return;
     struct tsm_buf name = {0};
-    tsm_quote_ident(&name, c->name);
-    tsm_buf_puts(&name, " ON ");
-    tsm_quote_ident(&name, database);
-    say("warning: influxd cannot run the continuous query %s: it has %s", tsm_buf_cstr(&name),
-        form.name);
+    say("warning: influxd cannot run the continuous query %s: it has %s",
+        name_on(&name, q->cq->name, q->db->name), form.name);
+    const struct tsm_rp *told = NULL;
+    for (size_t i = 0; i < q->select->nsources; i++) {
+        const struct tsm_source *from = &q->select->sources[i];
+        const struct tsm_rp *rp = tsm_continuous_policy(q, from);
+        if (rp && rp->duration && rp != q->target && rp != told)
+            say("warning: under influxd its raw points will expire without being downsampled; to "
+                "keep them: ALTER RETENTION POLICY %s DURATION INF",
+                name_on(&name, rp->name, from->database.n ? from->database : q->db->name));
+        told = rp;
+    }
     tsm_buf_release(&name);
 }
 
@@ -324,10 +336,12 @@ static void warn_of_extension(struct tsm_str database, const struct tsm_continuo
 static void warn_of_extensions(void)
 {
     struct tsm_meta m = {0};
+    struct tsm_continuous_list queries = {0};
     if (tsm_meta_load(&tsm_fs_posix, opt.common.data, &m, NULL) == TSM_OK)
-        for (size_t i = 0; i < m.ndatabases; i++)
-            for (size_t k = 0; k < m.databases[i].ncontinuous; k++)
-                warn_of_extension(m.databases[i].name, &m.databases[i].continuous[k]);
+        tsm_continuous_list_read(&m, &queries);
+    for (size_t i = 0; i < queries.n; i++)
+        warn_of_extension(&queries.items[i]);
+    tsm_continuous_list_release(&queries);
     tsm_meta_release(&m);
 }
 

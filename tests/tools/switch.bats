@@ -137,6 +137,19 @@ refused() {
     serves influxd 3
 }
 
+@test "off warns that raw points will expire without their rollup, and influxd takes the cure" {
+    tsm-switch on
+    tsm-query -H "$(url 0)" -b db 'CREATE RETENTION POLICY "r p" ON db DURATION 30d REPLICATION 1;
+        CREATE CONTINUOUS QUERY c ON db BEGIN
+        SELECT mean(*) AS * INTO autogen.:MEASUREMENT FROM "r p"./.*/ GROUP BY time(1h), * END'
+    run -0 tsm-switch off
+    [[ $output =~ will\ expire.*(ALTER.*INF) ]]
+    curl -sSf "$(url 0)/query" --data-urlencode "q=${BASH_REMATCH[1]}"
+    tsm-switch on
+    run -0 tsm-switch off
+    [[ $output == *'cannot run'* && $output != *expire* ]]
+}
+
 @test "off reports an influxd that does not start" {
     tsm-switch on
     echo '[' >>influxdb.conf
