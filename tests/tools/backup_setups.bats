@@ -12,7 +12,7 @@ load_weeks() {
         tsm-ingest -q -d node0 -b x --precision s
 }
 
-# on_disk FUNCTION ARGUMENT…: node0 is on `disk`. `view` is a second mount, so no hard link gets there.
+# on_disk FUNCTION ARGUMENT…: node0 is on `disk`. `view` is a second mount, which forces copies.
 on_disk() {
     mkdir disk view other
     { declare -p ports && declare -f; } >functions
