@@ -299,7 +299,7 @@ int tsm_cluster_backup_restore(const struct tsm_cluster_backup *b, const struct 
     const struct restoring restoring = {&b->meta, p->id};
     r->from = p->folder;
     int rc = tsm_backup_settle(b->fs, p->folder, p->seal, err);
-    if (rc == TSM_ECORRUPT && r->rescue) {
+    if ((rc == TSM_ECORRUPT || rc == TSM_EIO) && r->rescue) {
         if (p->seal)
             r->fault(r->ctx, err->msg);
         r->faults++;

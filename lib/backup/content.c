@@ -250,6 +250,10 @@ int tsm_content_save(struct tsm_content *c, const struct tsm_backup_file *f, con
     int rc = tsm_backup_check_room(s.fs, f, path, c->reserve, err);
     if (rc == TSM_OK)
         rc = read_anywhere(c, &r, err);
+    const struct tsm_pool *pool = c->first ? c->first : c->pool;
+    if (rc == TSM_EIO && c->keep_damaged && !r.refused && pool &&
+        tsm_str_starts(tsm_str_of(pool->url), TSM_STR("file:")))
+        rc = TSM_ECORRUPT; /* Unlike a network, a bad sector does not recover. */
     bool keep = rc == TSM_OK || (rc == TSM_ECORRUPT && c->keep_damaged && r.size);
     int finished = keep ? tsm_file_finish(&s.file, err) : TSM_OK;
     if (finished != TSM_OK)

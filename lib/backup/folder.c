@@ -707,6 +707,9 @@ int tsm_backup_restore_as(struct tsm_backup_run *r,
         rc = tsm_layout_check_new(fs, r->to, err);
     if (rc == TSM_OK)
         rc = open_backup(r, &m, tsm_str("", 0), r->references || r->dry_run, err);
+    if ((rc == TSM_ENOTFOUND || rc == TSM_EIO) && tsm_backup_is_folder(fs, r->from) &&
+        !tsm_nested_is_content(fs, r->from)) /* a lost manifest, or a bad sector */
+        tsm_rescue_offer(TSM_ECORRUPT, err);
     if (rc == TSM_OK && adapt)
         adapt(ctx, &m);
     if (rc == TSM_OK && !r->references)

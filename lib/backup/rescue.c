@@ -191,16 +191,6 @@ static void on_lost(void *ctx, const char *line)
     tsm_rescue_say(ctx, "%s", line);
 }
 
-static int on_repaired(void *ctx, const struct tsm_repaired *what, struct tsm_err *err)
-{
-    (void)err;
-    tsm_rescue_say(ctx, "%s: %s; salvaged: %s", what->path, what->cause,
-                   tsm_repair_state_name(what->state));
-    if (what->warning)
-        tsm_rescue_say(ctx, "%s: %s", what->path, what->warning);
-    return TSM_OK;
-}
-
 /* Sets a data file aside together with its tombstones. path is that of either. */
 static int set_aside(struct tsm_repair *repair, const char *path, struct tsm_err *err)
 {
@@ -216,6 +206,23 @@ static int set_aside(struct tsm_repair *repair, const char *path, struct tsm_err
         tsm_free(file);
     }
     return rc;
+}
+
+/* The warning about a data file is that a key may be wrong. Tombstones would miss such a key. */
+static int on_repaired(void *ctx, const struct tsm_repaired *what, struct tsm_err *err)
+{
+    struct tsm_rescue *r = ctx;
+    tsm_rescue_say(r, "%s: %s; salvaged: %s", what->path, what->cause,
+                   tsm_repair_state_name(what->state));
+    if (what->warning)
+        tsm_rescue_say(r, "%s: %s", what->path, what->warning);
+    if (!what->warning || tsm_file_kind(what->path) != TSM_KIND_TSM)
+        return TSM_OK;
+    char *tombstones = tsm_tombstone_path(what->path);
+    bool unsafe = tsm_fs_exists(r->fs, tombstones);
+    tsm_free(tombstones);
+    return unsafe ? set_aside(&(struct tsm_repair){.fs = r->fs, .ctx = r}, what->path, err)
+                  : TSM_OK;
 }
 
 /* Tombstones are not salvaged, as deleted points would come back. Nor is a changed data file whose

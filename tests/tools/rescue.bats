@@ -103,9 +103,16 @@ leave_log() {
     rescues 0 tsm-cluster restore saved data
     [[ $output == *'catalog is lost'* ]]
     cp sound/meta/meta.db saved/meta
+    LC_ALL=C sed -i 's/host=h2#/host=h9#/' saved/data/db/autogen/2/*.tsm
+    rescues 6000 tsm-cluster restore saved data
+    [[ $output == *'key may be wrong'* ]]
+    cp sound/data/db/autogen/2/*.tsm saved/data/db/autogen/2
     rm saved/data/db/autogen/2/*.tombstone
     rescues 6000 tsm-cluster restore saved data
     [[ $output == *'.tsm.bad: set aside'* ]]
+    rm saved/backup
+    run -1 tsm-cluster restore saved data
+    [[ $output == *--skip-corrupt* ]]
 }
 
 @test "a bad byte in any object of a pool costs only what is named" {
@@ -120,6 +127,10 @@ leave_log() {
     mv list second/~list/a
     rm second/other/autogen/3/*
     rescues 6000 second --restore a -d data
+    object=$(cd sound && echo other/autogen/3/*)
+    mkdir "second/$object" # It opens, but cannot be read.
+    run -5 second --restore a -d data --skip-corrupt
+    [[ $output == *"database 'other'"*'has all that is intact' ]]
 }
 
 @test "a pool's damaged manifest gets its dense files, but none of other backups" {

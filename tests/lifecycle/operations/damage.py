@@ -136,7 +136,7 @@ def damage_backup(w, rng):
         w.machine.run("tsm-inspect", "verify", copy.path, ok=(5,))
         rescued = w.machine.path("rescued")
         w.machine.run(*copy.restore_command(rescued), "--skip-corrupt", ok=(5,))
-        w.machine.run("tsm-inspect", "verify", rescued)
+        w.machine.run("tsm-inspect", "repair", "--dry-run", rescued)
         if victim.name == "backup" and not (copy.path / "content").exists():
             compare("a rescued backup", export(w.machine, rescued), original.model.points)
     return refused
