@@ -336,8 +336,8 @@ static int complete_catalog(struct tsm_rescue *r, struct tsm_manifest *m, struct
 
 int tsm_rescue_mend(struct tsm_rescue *r, struct tsm_manifest *m, struct tsm_err *err)
 {
-    uint64_t last = m->n ? m->files[m->n - 1].shard
-                         : 0; /* Its folder stays, even if all is lost. */
+    /* A shard's folder keeps its number taken, even if all its points are lost. */
+    uint64_t last = m->n ? m->files[m->n - 1].shard : 0;
     const char *journals = tsm_arena_printf(&m->arena, "%s/" TSM_INVENTORY_FOLDER, r->dir);
     int rc = TSM_OK;
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++)
