@@ -2,7 +2,8 @@
  * cluster/continuous.c: continuous queries, on a thread of their own.
  *
  * The leader runs them. In a cluster of several groups that is the leader of the first one. It
- * reads and writes the points of all groups as a proxy does.
+ * reads and writes the points of all groups as a proxy does. The leaders of the other groups only
+ * sweep the rollups over their own expired shards.
  *
  * It works on a copy of the last runs, and proposes what has changed after the results are stored.
  * So a failure in between repeats a run, and never skips one.
@@ -11,6 +12,7 @@
 
 #include <inttypes.h>
 
+#include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/sharding/sharding.h"
 #include "cluster/group.h"
@@ -21,11 +23,13 @@
 #include "query/continuous.h"
 #include "base/banned.h"
 
-#define SLACK TSM_SEC /* beyond the time between two looks */
+#define SWEEP_PAUSE (TSM_SEC / 4) /* between the turns of a sweep, which is in no hurry */
+#define SLACK TSM_SEC             /* beyond the time between two looks */
 
 struct runner {
     struct tsm_data_node *node;
     struct tsm_last_runs runs;
+    struct tsm_rollup_sweeps sweeps;
 };
 
 /* ---- the log and the metrics ---- */
@@ -78,6 +82,19 @@ static void report(void *node, const struct tsm_continuous_report *r)
         tsm_buf_puts(&text, "; earlier intervals are left as they are");
         if (r->error)
             tsm_buf_printf(&text, ", as the search for results has failed: %.600s", r->error);
+        break;
+    case TSM_CONTINUOUS_SWEPT:
+        atomic_fetch_add(&n->counts.swept_values, (uint64_t)r->written);
+        atomic_fetch_add(&n->counts.sweeps, 1);
+        if (r->written)
+            tsm_buf_printf(&text, "values stored for late points or gaps: %" PRId64 "%s",
+                           r->written, r->kept ? "; " : "");
+        if (!r->kept)
+            break;
+        tsm_buf_printf(&text, "warning: %" PRIu64 " of the stored values ", r->kept);
+        put_range(&text, r->start, r->end);
+        tsm_buf_puts(&text, " differ from their raw points, and stay: they may be corrections, or "
+                            "stem from points that have expired or were deleted");
         break;
     case TSM_CONTINUOUS_SET_BACK:
         tsm_buf_puts(&text, "the clock was set back: repeating the runs ");
@@ -169,11 +186,8 @@ static int run_statement(void *node, const struct tsm_query_options *opt, struct
     struct tsm_query_scope *scope = service->begin_query
                                         ? service->begin_query(n, TSM_STR(""), &n->continuous)
                                         : NULL;
-    struct tsm_backend backend = *service->backend;
     struct tsm_query_options query = *opt;
     struct tsm_buf warnings = {0};
-    backend.write = write_as_leader;
-    query.backend = &backend;
     query.source = scope ? scope->source : NULL;
     if (scope)
         query.skipped = scope->incomplete = &warnings;
@@ -250,7 +264,7 @@ static bool begin_round(struct runner *r)
     struct tsm_raft_status st;
     tsm_raft_status(n->raft, &st);
     if (!st.leads || !tsm_node_clock_agrees(n, false) ||
-        tsm_follower_is_elsewhere(n->sharding.follower))
+        (tsm_follower_is_elsewhere(n->sharding.follower) && !atomic_load(&n->expiry.time)))
         return false;
     if (!has_queries(n)) {
         tsm_last_runs_release(&r->runs);
@@ -262,18 +276,34 @@ static bool begin_round(struct runner *r)
         n->continuous_term = 0;
         return false;
     }
+    if (new_term)
+        r->sweeps.n = 0;
     take_runs(n, &r->runs, new_term);
     return true;
 }
 
-/* Returns whether more runs are due. */
-static bool run_round(struct runner *r)
+/* Shows the keeper which shards the sweeps have released. */
+static void publish_sweeps(const struct runner *r)
+{
+    struct tsm_rollup_sweeps *shown = &r->node->expiry.sweeps;
+    pthread_mutex_lock(&r->node->mutex);
+    tsm_free(shown->items);
+    shown->items = r->sweeps.n ? tsm_calloc(r->sweeps.n, sizeof *shown->items) : NULL;
+    for (shown->n = 0; shown->items && shown->n < r->sweeps.n; shown->n++)
+        shown->items[shown->n] = r->sweeps.items[shown->n];
+    pthread_mutex_unlock(&r->node->mutex);
+}
+
+/* Returns the pause before the next round. */
+static int64_t run_round(struct runner *r)
 {
     struct tsm_data_node *n = r->node;
-    bool behind = false;
+    bool behind = false, first_group = !tsm_follower_is_elsewhere(n->sharding.follower);
+    struct tsm_backend backend = *n->service.backend;
+    backend.write = write_as_leader;
     const struct tsm_query_options query = {
         .fs = n->fs,
-        .backend = n->service.backend,
+        .backend = &backend,
         .jobs = n->jobs,
         .memory = n->query_memory,
         .requests = n->service.requests,
@@ -289,18 +319,38 @@ static bool run_round(struct runner *r)
     };
     const struct tsm_continuous_options opt = {
         .query = &query, .daemon = &daemon, .report = report, .ctx = n};
-    tsm_continuous_run(&opt, tsm_now(), &r->runs, NULL); /* errors have been reported */
-    propose_runs(r);
-    return behind;
+    if (first_group) {
+        tsm_sweeps_prepare(&r->sweeps, &opt);
+        tsm_continuous_run(&opt, tsm_now(), &r->runs, NULL); /* errors have been reported */
+        propose_runs(r);
+    }
+    uint64_t ended = atomic_load(&n->counts.sweeps);
+    bool sweeps = tsm_sweeps_run(&r->sweeps, &opt, first_group ? &r->runs : NULL,
+                                 atomic_load(&n->expiry.time));
+    publish_sweeps(r);
+    if (ended != atomic_load(&n->counts.sweeps))
+        atomic_store(&n->expiry.recheck, true);
+    return behind                                           ? TSM_MSEC
+           : sweeps && n->continuous_interval > SWEEP_PAUSE ? SWEEP_PAUSE
+                                                            : n->continuous_interval;
+}
+
+/* Returns the pause before the next look. */
+static int64_t forget_sweeps(struct runner *r)
+{
+    r->sweeps.n = 0;
+    publish_sweeps(r);
+    return r->node->continuous_interval;
 }
 
 void *tsm_node_continuous_main(void *node)
 {
     struct tsm_data_node *n = node;
     struct runner r = {.node = n};
-    bool behind = false;
-    while (tsm_job_wait(&n->continuous_thread, behind ? TSM_MSEC : n->continuous_interval))
-        behind = begin_round(&r) && run_round(&r);
+    for (int64_t pause = n->continuous_interval; tsm_job_wait(&n->continuous_thread, pause);)
+        pause = begin_round(&r) ? run_round(&r) : forget_sweeps(&r);
+    forget_sweeps(&r);
+    tsm_free(r.sweeps.items);
     tsm_last_runs_release(&r.runs);
     return NULL;
 }

@@ -12,7 +12,7 @@
 #include "cluster/state/senders.h"
 #include "cluster/state/watches.h"
 #include "net/client/subscribers.h"
-#include "query/last_runs.h"
+#include "query/rollup_sweep.h"
 #include "raft/node.h"
 #include "store/disk/snapshot.h"
 
@@ -96,7 +96,7 @@ struct tsm_node_counts {
     atomic_ullong compactions;
     atomic_ullong scrubbed, damaged; /* files */
     atomic_ullong exchanged;         /* shards whose files were made those of another member */
-    atomic_ullong continuous_runs, continuous_failures, intervals_skipped;
+    atomic_ullong continuous_runs, continuous_failures, intervals_skipped, sweeps, swept_values;
     /* As influxd counts writes: also refused ones and those of queries; a partial one has failed. */
     struct {
         atomic_ullong requests, points, expired_points, succeeded, failed;
@@ -107,6 +107,16 @@ struct tsm_node_counts {
 struct tsm_last_entries {
     atomic_ullong conflict; /* a field type was rejected */
     atomic_ullong deleted;  /* a delete, other than in a replay */
+};
+
+/* Shared by the keeper (cluster/expiry.h) and the thread of the continuous queries. */
+struct tsm_node_expiry {
+    atomic_llong time;     /* by which shards wait for a sweep; 0: none does */
+    atomic_ullong waiting; /* the number of those shards */
+    atomic_bool recheck;   /* A sweep has ended. */
+    /* Under the node's mutex: */
+    struct tsm_rollup_sweeps sweeps; /* a copy, which the thread of the continuous queries owns */
+    struct tsm_err warning;          /* for /health, if its code is set */
 };
 
 struct tsm_data_node {
@@ -210,7 +220,7 @@ struct tsm_data_node {
     uint64_t continuous_term;            /* in which it runs; of that thread */
     int64_t continuous_failed_at;        /* monotonic: when a run last failed for a passing cause */
     struct tsm_last_runs last_runs;      /* as the log has them; under `mutex` */
-    bool clock_told;                     /* that it is ahead; of the keeper */
+    struct tsm_node_expiry expiry;
 };
 
 /* The level of the group, which may decide what its files are like. */

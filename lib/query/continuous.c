@@ -7,6 +7,7 @@
 #include "base/time.h"
 #include "query/continuous_list.h"
 #include "query/plan/keep_names.h"
+#include "query/rollup_slice.h"
 #include "base/banned.h"
 
 #define TURN (TSM_SEC / 4)     /* of one query that is behind; then the others have theirs */
@@ -105,6 +106,25 @@ static int64_t kept_from(void *running, int64_t t)
     return tsm_continuous_kept_from(r->q, t);
 }
 
+/* Lets later sweeps tell which raw points a run has seen. Only an error that may pass is returned;
+ * any other becomes the run's warning. */
+static int record_counts(struct running *r, enum tsm_slice_job job, int64_t now, int64_t from,
+                         int64_t to, struct tsm_err *err)
+{
+    struct tsm_rollup_walk w = {.job = job, .from = from, .to = to, .width = UINT16_MAX};
+    while (r->opt->daemon && r->q->rollup && w.from < to) {
+        struct tsm_err cause = {0};
+        int64_t before = w.from;
+        int rc = tsm_rollup_step(r->opt, &r->list, r->q, now, &w, &cause);
+        if (rc != TSM_OK && w.from == before)
+            return tsm_err_set(err, rc, "%s", cause.msg);
+        if (rc != TSM_OK || w.unrecorded.code)
+            tsm_err_set(&r->warning, TSM_EQUERY, "warning: " TSM_UNRECORDED ": %s",
+                        rc != TSM_OK ? cause.msg : w.unrecorded.msg);
+    }
+    return TSM_OK;
+}
+
 /* With AS *, each shard gets its own statement, because a field has one type only within a shard.
  * So does an interval that spans shards, unless a part of it has expired since it ended. */
 static int run_select(struct running *r, int64_t now, struct tsm_continuous_report *report,
@@ -122,7 +142,12 @@ static int run_select(struct running *r, int64_t now, struct tsm_continuous_repo
         else if (to > border && from < kept_from(r, r->now) && from >= kept_from(r, to))
             continue;
         struct tsm_err cause = {0};
-        int code = run_part(r, now, from, to, &written, &cause);
+        int code = record_counts(r, TSM_SLICE_BEFORE_RUN, now, from, to, &cause);
+        if (code == TSM_OK)
+            code = run_part(r, now, from, to, &written, &cause);
+        if (is_final(code) &&
+            record_counts(r, TSM_SLICE_AFTER_FAILURE, now, from, to, &cause) != TSM_OK)
+            code = cause.code;
         rc = code ? tsm_err_set(err, code, "%s", cause.msg) : rc;
     }
     report->took = tsm_monotonic() - began;
@@ -228,7 +253,7 @@ static bool take_step(struct running *r, struct tsm_last_run *own,
         return false;
     lost.event = step->expired ? TSM_CONTINUOUS_EXPIRED : TSM_CONTINUOUS_TOO_LATE;
     lost.skipped = count_intervals(r, lost.start, lost.end);
-    if (lost.skipped)
+    if (lost.skipped && !r->q->rollup) /* A sweep makes up for them. */
         r->opt->report(r->opt->ctx, &lost);
     own->progress = step->next;
     own->changed = true;

@@ -21,6 +21,7 @@ enum tsm_continuous_event {
     TSM_CONTINUOUS_EXPIRED,  /* or because their source is no longer whole */
     TSM_CONTINUOUS_SET_BACK, /* the clock was, and these runs will be made again */
     TSM_CONTINUOUS_RESUMED,  /* the last run is unknown, and these intervals are taken as missed */
+    TSM_CONTINUOUS_SWEPT,    /* a rollup's sweep has ended; the intervals are those of `kept` */
 };
 
 struct tsm_continuous_report {
@@ -32,6 +33,7 @@ struct tsm_continuous_report {
     const char *error;   /* of a failure; else NULL */
     const char *warning; /* the first one of a run that has succeeded, or NULL */
     uint64_t skipped;    /* in a daemon: intervals that will not be computed */
+    uint64_t kept;       /* stored values that a sweep has left although they differ */
     bool quiet;          /* in a daemon: the like of it was reported within a minute */
 };
 
@@ -59,8 +61,8 @@ struct tsm_continuous_options {
     void *ctx;
 };
 
-/* Runs the queries that are due at `now`, one after the other. If one fails, the others still run;
- * the first error is returned at the end. Also returns an error of reading meta.db. Removes queries
+/* Runs the queries that are due at `now`, each after those whose target it reads.
+ * If one fails, the others still run; the first error is returned at the end. Also returns an error of reading meta.db. Removes queries
  * that no longer exist from r. */
 int tsm_continuous_run(const struct tsm_continuous_options *opt, int64_t now,
                        struct tsm_last_runs *r, struct tsm_err *err);

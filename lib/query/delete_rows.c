@@ -9,6 +9,7 @@
 #include "query/change/delete_plan.h"
 #include "query/change/row_list.h"
 #include "query/exec/exec.h"
+#include "query/rollup_records.h"
 #include "query/show/show.h"
 #include "base/banned.h"
 
@@ -355,6 +356,12 @@ int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
     if (rc == TSM_OK && plan.by_rows && plan.used.len)
         rc = keep_fields(&f, &plan, sink, err);
     tsm_query_ctx_forget(&f.q);
+    struct tsm_err unnoted; /* A delete also has to work on a full disk. */
+    if (rc == TSM_OK && tsm_statement_deletes_in_policy(st) &&
+        tsm_records_note_delete(&reading, st, &unnoted) != TSM_OK) {
+        tsm_err_wrap(&unnoted, TSM_EQUERY, "a rollup may compute the deleted values again");
+        rc = tsm_sink_message(sink, TSM_WARNING(TSM_REASON_NONE, unnoted.msg), err);
+    }
     for (size_t i = 0; i < f.n && rc == TSM_OK; i++)
         rc = explain(q->backend->change(q->backend->ctx, &f.changes[i], err), &plan, err);
     if (rc == TSM_OK && plan.warning)

@@ -20,7 +20,7 @@ struct figure {
     uint64_t value;
 };
 
-enum { FIGURES = 41 };
+enum { FIGURES = 44 };
 
 static size_t collect(struct tsm_data_node *n, struct figure *f)
 {
@@ -70,6 +70,12 @@ static size_t collect(struct tsm_data_node *n, struct figure *f)
          atomic_load(&n->counts.continuous_failures)},
         {"continuous", "skipped_intervals_total", "intervals that will not be computed",
          atomic_load(&n->counts.intervals_skipped)},
+        {"rollup", "sweeps_total", "searches of rollups for late points",
+         atomic_load(&n->counts.sweeps)},
+        {"rollup", "swept_values_total", "values that they stored",
+         atomic_load(&n->counts.swept_values)},
+        {"rollup", "waiting_shards", "expired shards that wait for a sweep",
+         atomic_load(&n->expiry.waiting)},
         {"stores", "listed", "machines that keep finished files", stores.listed},
         {"stores", "silent", "those that do not answer", stores.silent},
         {"stores", "missing_copies", "of files, as the leader has counted them", stores.missing},

@@ -27,6 +27,9 @@ struct tsm_query_options {
     int (*show)(void *ctx, const struct tsm_statement *st, struct tsm_sink *sink,
                 struct tsm_err *err);
     void *show_ctx;
+    /* Gets the points of SELECT INTO in place of the backend. May be NULL. */
+    int (*divert)(void *ctx, const struct tsm_points *points, struct tsm_err *err);
+    void *divert_ctx;
     /* For another machine that merges answers: SHOW … CARDINALITY lists what it would count, except
      * series. */
     bool list_items;

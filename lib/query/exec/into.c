@@ -90,7 +90,9 @@ static int flush(struct into *w, struct tsm_err *err)
     if (w->points.n == 0 && !w->refused && !w->expired)
         return TSM_OK;
     int rc = tsm_query_ctx_check(w->q, need_policy(w, err), err);
-    if (rc == TSM_OK && w->points.n)
+    if (rc == TSM_OK && w->points.n && w->q->opt->divert)
+        rc = w->q->opt->divert(w->q->opt->divert_ctx, &w->points, err);
+    else if (rc == TSM_OK && w->points.n)
         rc = b->write(b->ctx, w->database, w->rp, &w->points, on_reject, w, err);
     if (rc == TSM_OK && w->refused && !w->defers_refusals)
         rc = tsm_err_set(err, TSM_EQUERY, "partial write: %s dropped=%llu", w->cause,

@@ -54,7 +54,7 @@ static bool is_sane(const struct tsm_expiry_clock *c)
     const int64_t year = 365 * TSM_DAY, last = 230 * year, longest = 60 * year;
     return c->uptime >= 0 && c->uptime < longest && c->off >= 0 && c->off < longest &&
            c->even >= 0 && c->even < longest && c->wall >= 0 && c->wall < last && c->sure >= 0 &&
-           c->sure < last;
+           c->sure < last && c->waited >= 0 && c->waited < longest;
 }
 
 static void load(const struct tsm_fs *fs, const char *dir, struct tsm_expiry_clock *c)
@@ -64,8 +64,10 @@ static void load(const struct tsm_fs *fs, const char *dir, struct tsm_expiry_clo
     struct tsm_expiry_clock got = {0};
     *c = got;
     if (tsm_fs_read_file(fs, path, FILE_MAX, &b, NULL) == TSM_OK &&
-        sscanf(tsm_buf_cstr(&b), "%39s %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64,
-               got.boot, &got.uptime, &got.wall, &got.sure, &got.off, &got.even) == 6 &&
+        sscanf(tsm_buf_cstr(&b),
+               "%39s %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64,
+               got.boot, &got.uptime, &got.wall, &got.sure, &got.off, &got.even,
+               &got.waited) >= 6 &&
         is_sane(&got))
         *c = got;
     tsm_buf_release(&b);
@@ -76,8 +78,9 @@ static void save(const struct tsm_fs *fs, const char *dir, const struct tsm_expi
 {
     struct tsm_buf b = {0};
     char *path = file_path(dir);
-    tsm_buf_printf(&b, "%s %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 "\n", c->boot,
-                   c->uptime, c->wall, c->sure, c->off, c->even);
+    tsm_buf_printf(&b,
+                   "%s %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 "\n",
+                   c->boot, c->uptime, c->wall, c->sure, c->off, c->even, c->waited);
     (void)tsm_fs_write_file(fs, path, tsm_buf_view(&b), NULL);
     tsm_buf_release(&b);
     tsm_free(path);
@@ -110,4 +113,19 @@ int64_t tsm_expiry_now(const struct tsm_fs *fs, const char *dir, bool remember, 
         save(fs, dir, &c);
     *ahead = c.wall - now;
     return now;
+}
+
+int64_t tsm_expiry_add_wait(const struct tsm_fs *fs, const char *dir, int64_t more)
+{
+    struct tsm_expiry_clock c;
+    int64_t ahead;
+    load(fs, dir, &c);
+    if (more && !c.boot[0]) {
+        tsm_expiry_now(fs, dir, true, &ahead);
+        load(fs, dir, &c);
+    }
+    c.waited += more;
+    if (more && c.boot[0])
+        save(fs, dir, &c);
+    return c.waited;
 }

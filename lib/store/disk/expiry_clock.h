@@ -24,7 +24,8 @@ struct tsm_expiry_clock {
     int64_t sure;            /* the time without the jumps of the clock */
     /* For how long the machine may have been off since the clock and `sure` last agreed. */
     int64_t off;
-    int64_t even; /* for how long the clock has gone without a jump */
+    int64_t even;   /* for how long the clock has gone without a jump */
+    int64_t waited; /* for how long a daemon has run while expired shards waited for a rollup */
 };
 
 /* The time by which data expire, when the clock says `wall`. */
@@ -35,5 +36,7 @@ int64_t tsm_expiry_clock_at(struct tsm_expiry_clock *c, const char *boot, int64_
  * next time. If the disk has no room for that, the result is still valid, so that data can be
  * removed. *ahead: how far the clock is ahead of the result. */
 int64_t tsm_expiry_now(const struct tsm_fs *fs, const char *dir, bool remember, int64_t *ahead);
+/* Adds to `waited` in DIR/clock, and returns the sum. */
+int64_t tsm_expiry_add_wait(const struct tsm_fs *fs, const char *dir, int64_t more);
 
 #endif

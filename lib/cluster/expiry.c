@@ -1,0 +1,192 @@
+/* cluster/expiry.c: decides which expired shards go now, and which wait for a rollup. */
+#include "cluster/expiry.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/group.h"
+#include "cluster/health/health.h"
+#include "net/api/freshness.h"
+#include "query/rollup_records.h"
+#include "store/disk/expiry_clock.h"
+#include "base/banned.h"
+
+#define WAIT_MOST TSM_WEEK
+#define LOOK TSM_MINUTE /* While shards wait, a full disk is noticed within this time. */
+
+/* A copy of the catalog serves requests while the first group is down, but it removes nothing. */
+static int confirm(struct tsm_data_node *n, const struct tsm_database *db, const struct tsm_rp *rp,
+                   struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_freshness_refresh(n->service.freshness, err);
+    if (rc != TSM_OK || (rc = tsm_engine_meta(n->engine, &m, err)) != TSM_OK)
+        return rc;
+    const struct tsm_database *found = tsm_meta_database(m, db->name);
+    const struct tsm_rp *current = found ? tsm_meta_rp(found, rp->name) : NULL;
+    if (!current || current->duration != rp->duration)
+        rc = tsm_err_set(err, TSM_EQUERY, "its retention policy has changed");
+    tsm_meta_unref(m);
+    return rc;
+}
+
+/* As DROP SHARD, by way of the log: all replicas drop it at the same place among the writes.
+ * False: the policy cannot be confirmed, or has changed. */
+static bool drop_shard(struct tsm_data_node *n, const struct tsm_database *db,
+                       const struct tsm_rp *rp, const struct tsm_shard_group *g, uint64_t shard,
+                       int64_t now)
+{
+    char text[64];
+    struct tsm_err err = {0};
+    snprintf(text, sizeof text, "DROP SHARD %" PRIu64, shard);
+    struct tsm_change c = {.text = tsm_str_of(text),
+                           .now = now,
+                           .shard_db = db->name,
+                           .shard_rp = rp->name,
+                           .shard_start = g->start,
+                           .expiry = atomic_load(&n->level) >= TSM_LEVEL_DROPS};
+    bool confirmed = confirm(n, db, rp, &err) == TSM_OK;
+    if (confirmed && tsm_node_change(n, &c, &err) == TSM_OK)
+        tsm_node_say(n,
+                     "shard %" PRIu64 " of database %.*s, policy %.*s has expired and was removed",
+                     shard, (int)db->name.n, db->name.p, (int)rp->name.n, rp->name.p);
+    else
+        tsm_node_say(n, "shard %" PRIu64 " has expired, and could not be removed: %s", shard,
+                     err.msg);
+    return confirmed;
+}
+
+static int64_t expiry_time(struct tsm_data_node *n, struct tsm_expiring *e)
+{
+    char text[TSM_TIME_TEXT_MAX];
+    int64_t ahead, now = tsm_expiry_now(n->fs, n->dir, true, &ahead);
+    if (ahead && !e->clock_told)
+        tsm_node_say(n,
+                     "the clock is %.*s ahead of the time that has passed: shards expire by the "
+                     "old time until it "
+                     "has gone evenly for a day",
+                     (int)tsm_format_duration_go(text, ahead), text);
+    e->clock_told = ahead != 0;
+    return now;
+}
+
+/* One look at all policies. */
+struct look {
+    struct tsm_data_node *node;
+    struct tsm_continuous_list queries;
+    int64_t now;
+    bool removes; /* This node leads, and every policy so far was confirmed. */
+    int64_t
+        waited; /* The running time for which shards have been waiting, also before a restart. */
+    int64_t attempted; /* The part of it in which this process has led. */
+    uint64_t waiting;
+    struct tsm_err warning;
+};
+
+/* Why a shard cannot wait for its rollup any longer, or NULL. The wait may have been for other
+ * shards, so this one's sweep must have failed, or be stuck for an hour. */
+static const char *why_no_wait(const struct look *l, const struct tsm_rp *rp,
+                               const struct tsm_shard_group *g, const struct tsm_rollup_sweep *s)
+{
+    if (l->node->continuous_interval <= 0)
+        return "continuous queries are off";
+    if (tsm_node_check_room(l->node, NULL) != TSM_OK ||
+        tsm_node_check_majority_room(l->node, NULL) != TSM_OK)
+        return "the disk is full";
+    bool overdue = l->waited >= WAIT_MOST && g->end + rp->duration < l->now - WAIT_MOST;
+    bool stuck = s->obstacle.code ||
+                 (s->stuck_since && tsm_monotonic() - s->stuck_since >= TSM_HOUR);
+    return overdue && stuck ? "expiry has waited for seven days" : NULL;
+}
+
+/* Whether g has to wait for q. If g goes without a sweep, `loss` gets the warning for the log. */
+static bool waits_for(struct look *l, const struct tsm_continuous_item *q, const struct tsm_rp *rp,
+                      const struct tsm_shard_group *g, struct tsm_err *loss)
+{
+    char from[TSM_TIME_TEXT_MAX], to[TSM_TIME_TEXT_MAX];
+    struct tsm_rollup_sweep s = {0};
+    pthread_mutex_lock(&l->node->mutex);
+    const struct tsm_rollup_sweep *found = tsm_sweeps_find(&l->node->expiry.sweeps, q);
+    s = found ? *found : s;
+    pthread_mutex_unlock(&l->node->mutex);
+    if (tsm_sweep_has_released(&s, g))
+        return false;
+    const char *why = l->removes ? why_no_wait(l, rp, g, &s) : NULL;
+    const char *cause = s.obstacle.code    ? s.obstacle.msg
+                        : s.postponed.code ? s.postponed.msg
+                                           : "it has not caught up";
+    if (why || (!l->warning.code && (s.obstacle.code || l->attempted >= LOOK)))
+        tsm_err_set(
+            why ? loss : &l->warning, TSM_EBUSY,
+            "raw points from %.*s to %.*s %s continuous query %.*s of database %.*s: %.500s",
+            (int)tsm_format_rfc3339(from, g->start), from, (int)tsm_format_rfc3339(to, g->end), to,
+            why ? "expire, and may be lost without being downsampled by"
+                : "have expired, and wait up to seven days for",
+            (int)q->cq->name.n, q->cq->name.p, (int)q->db->name.n, q->db->name.p,
+            why ? why : cause);
+    return !why;
+}
+
+static void expire_policy(struct look *l, const struct tsm_database *db, const struct tsm_rp *rp)
+{
+    for (size_t k = 0; k < rp->ngroups && rp->duration > 0; k++) {
+        const struct tsm_shard_group *g = &rp->groups[k];
+        struct tsm_err loss = {0};
+        bool waits = false;
+        if (g->deleted_at || g->end >= l->now - rp->duration)
+            continue;
+        for (size_t i = 0; i < l->queries.n; i++)
+            if (tsm_rollup_reads(&l->queries.items[i], rp))
+                waits |= waits_for(l, &l->queries.items[i], rp, g, &loss);
+        l->waiting += waits ? g->nshards : 0;
+        for (size_t s = 0; s < g->nshards && l->removes && !waits; s++)
+            l->removes = drop_shard(l->node, db, rp, g, g->shards[s], l->now);
+        if (loss.code && l->removes && !waits)
+            tsm_node_say(l->node, "warning: %s", loss.msg);
+    }
+}
+
+static void expire_all(struct look *l, const struct tsm_meta *m)
+{
+    const struct tsm_rp *records = tsm_records_policy(m);
+    tsm_continuous_list_read(m, &l->queries);
+    for (size_t i = 0; i < m->ndatabases; i++)
+        for (size_t k = 0; k < m->databases[i].nrps; k++)
+            if (&m->databases[i].rps[k] != records)
+                expire_policy(l, &m->databases[i], &m->databases[i].rps[k]);
+    if (records && (!l->waiting || l->waited >= WAIT_MOST)) /* The sweeps need the records. */
+        expire_policy(l, tsm_meta_database(m, TSM_STR(TSM_RECORDS_DATABASE)), records);
+    tsm_continuous_list_release(&l->queries);
+}
+
+/* Followers look, too, so that a new leader knows how long shards have waited. */
+void tsm_node_expire(struct tsm_data_node *n, struct tsm_expiring *e, int64_t now)
+{
+    const struct tsm_meta *m;
+    bool swept = atomic_exchange(&n->expiry.recheck, false) && e->waits_since;
+    if (n->retention_interval <= 0 || (now < e->next && !swept))
+        return;
+    /* The clock may jump at any time, and reading it may take long, as it is noted on the disk. */
+    bool leads = tsm_node_leads(n), agreed = leads && tsm_node_clock_agrees(n, true);
+    struct look l = {.node = n, .now = leads ? expiry_time(n, e) : tsm_now()};
+    l.removes = agreed = agreed && tsm_node_clock_agrees(n, true);
+    l.attempted = agreed && e->waits_since ? now - e->waits_since : 0;
+    l.waited = tsm_expiry_add_wait(n->fs, n->dir, e->counted_at ? now - e->counted_at : 0);
+    if (tsm_engine_meta(n->engine, &m, NULL) == TSM_OK)
+        expire_all(&l, m);
+    tsm_meta_unref(m);
+    if (!l.waiting && l.waited)
+        tsm_expiry_add_wait(n->fs, n->dir, -l.waited);
+    e->waits_since = !l.waiting || !agreed ? 0 : e->waits_since ? e->waits_since : now;
+    e->counted_at = l.waiting ? now : 0;
+    e->next = now + (l.waiting && n->retention_interval > LOOK ? LOOK : n->retention_interval);
+    if (agreed && l.warning.code && now >= e->next_warning) {
+        tsm_node_say(n, "warning: %s", l.warning.msg);
+        e->next_warning = now + TSM_HOUR;
+    }
+    atomic_store(&n->expiry.time, agreed && l.waiting ? l.now : 0);
+    atomic_store(&n->expiry.waiting, agreed ? l.waiting : 0);
+    pthread_mutex_lock(&n->mutex);
+    n->expiry.warning = agreed ? l.warning : (struct tsm_err){0};
+    pthread_mutex_unlock(&n->mutex);
+}

@@ -1,0 +1,243 @@
+/* query/rollup_records.c: names, reads and writes the records of rollups. */
+#include "query/rollup_records.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "base/map.h"
+#include "query/context/row_sink.h"
+#include "query/exec/into.h"
+#include "base/banned.h"
+
+#define MEASUREMENT "rollup_%016" PRIx64
+#define FOR_EVER (10000 * TSM_WEEK)
+enum { BATCH_POINTS = 10000 };
+
+static const char kind_names[TSM_RECORD_KINDS][6] = {"count", "value", "carry", "erase"};
+
+uint64_t tsm_rollup_id(const struct tsm_continuous_item *q)
+{
+    return tsm_hash(q->cq->query); /* The text has both names. */
+}
+
+const struct tsm_rp *tsm_records_policy(const struct tsm_meta *m)
+{
+    const struct tsm_database *db = tsm_meta_database(m, TSM_STR(TSM_RECORDS_DATABASE));
+    return db ? tsm_meta_rp(db, TSM_STR(TSM_RECORDS_POLICY)) : NULL;
+}
+
+void tsm_records_plan_policy(const struct tsm_continuous_list *l, struct tsm_buf *out)
+{
+    int64_t days = 0;
+    for (const struct tsm_continuous_item *q = l->items; q < l->items + l->n; q++) {
+        for (size_t i = 0; q->rollup && i < q->select->nsources; i++) {
+            const struct tsm_rp *rp = tsm_continuous_policy(q, &q->select->sources[i]);
+            int64_t needed = rp->duration / TSM_DAY + rp->shard_group_duration / TSM_DAY +
+                             TSM_RECORDS_MARGIN / TSM_DAY;
+            days = needed > days && rp != tsm_records_policy(q->meta) ? needed : days;
+        }
+    }
+    days = days < FOR_EVER / TSM_DAY ? days : FOR_EVER / TSM_DAY;
+    const struct tsm_rp *rp = days ? tsm_records_policy(l->items->meta) : NULL;
+    if (!days || (rp && rp->duration == days * TSM_DAY))
+        return;
+    if (!tsm_meta_database(l->items->meta, TSM_STR(TSM_RECORDS_DATABASE))) /* as influxd does */
+        tsm_buf_puts(out,
+                     "CREATE DATABASE " TSM_RECORDS_DATABASE " WITH DURATION 7d NAME monitor;");
+    tsm_buf_printf(out,
+                   "%s RETENTION POLICY " TSM_RECORDS_POLICY " ON " TSM_RECORDS_DATABASE
+                   " DURATION %" PRId64 "d REPLICATION 1 SHARD DURATION 7d",
+                   rp ? "ALTER" : "CREATE", days);
+}
+
+struct tsm_source tsm_records_source(const struct tsm_continuous_item *q, struct tsm_arena *a)
+{
+    return (struct tsm_source){
+        .database = TSM_STR(TSM_RECORDS_DATABASE),
+        .rp = TSM_STR(TSM_RECORDS_POLICY),
+        .name = tsm_str_of(tsm_arena_printf(a, MEASUREMENT, tsm_rollup_id(q)))};
+}
+
+bool tsm_record_decode(const struct tsm_point *p, const struct tsm_field *f,
+                       struct tsm_record_key *key, enum tsm_record_kind *kind)
+{
+    char text[128], name[sizeof *kind_names];
+    snprintf(text, sizeof text, "%.*s %.*s", (int)p->raw_key.n, p->raw_key.p, (int)f->name.n,
+             f->name.p);
+    if (f->type != TSM_FLOAT || sscanf(text, "%*[^,],kind=%5s,series=%16" SCNx64 " %16" SCNx64,
+                                       name, &key->series, &key->field) != 3)
+        return false;
+    for (*kind = 0; *kind < TSM_RECORD_KINDS && strcmp(name, kind_names[*kind]) != 0;)
+        ++*kind;
+    return *kind < TSM_RECORD_KINDS;
+}
+
+double tsm_record_digest(const struct tsm_field *f)
+{
+    switch (f->type) {
+    case TSM_FLOAT:
+        return f->value.f;
+    case TSM_UNSIGNED:
+        return (double)f->value.u;
+    case TSM_BOOLEAN:
+        return f->value.b;
+    case TSM_STRING:
+        return (double)tsm_hash(f->value.s);
+    default:
+        return (double)f->value.i;
+    }
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void note_rejection(void *writer, uint32_t line, struct tsm_str text, const char *cause)
+{
+    struct tsm_value_writer *w = writer;
+    (void)line;
+    (void)text;
+    if (w->failure.code == TSM_OK && strcmp(cause, TSM_EXPIRED) != 0)
+        tsm_err_set(&w->failure, TSM_EQUERY, "%s", cause);
+}
+
+static void write_batch(struct tsm_value_writer *w)
+{
+    struct tsm_err cause = {0};
+    int rc = TSM_OK;
+    if (w->points.n && (w->failure.code == TSM_OK || w->failure.code == TSM_EQUERY))
+        rc = w->backend->write(w->backend->ctx, w->database, w->rp->name, &w->points,
+                               note_rejection, w, &cause);
+    if (rc != TSM_OK)
+        tsm_err_set(&w->failure, cause.reason == TSM_REASON_GROUP_AWAY ? TSM_EBUSY : rc, "%s",
+                    cause.msg);
+    tsm_points_reset(&w->points);
+}
+
+void tsm_value_writer_put(struct tsm_value_writer *w, struct tsm_str series, int64_t time,
+                          const struct tsm_field *f)
+{
+    struct tsm_points *p = &w->points;
+    TSM_GROW(p->points, p->n + 1, p->cap);
+    TSM_GROW(p->fields, p->nfields + 1, p->capfields);
+    p->points[p->n++] = (struct tsm_point){.raw_key = series,
+                                           .hash = tsm_hash(series),
+                                           .time = time,
+                                           .first_field = (uint32_t)p->nfields,
+                                           .nfields = 1};
+    p->fields[p->nfields++] = *f;
+    if (p->n == BATCH_POINTS)
+        write_batch(w);
+}
+
+void tsm_value_writer_record(struct tsm_value_writer *w, uint64_t rollup, struct tsm_record_key key,
+                             enum tsm_record_kind kind, int64_t time, double number)
+{
+    if (!tsm_policy_takes(w->rp, time, w->now))
+        return;
+    struct tsm_arena *a = &w->points.arena;
+    const char *series = tsm_arena_printf(a, MEASUREMENT ",kind=%s,series=%016" PRIx64, rollup,
+                                          kind_names[kind], key.series);
+    const char *name = tsm_arena_printf(a, "%016" PRIx64, key.field);
+    tsm_value_writer_put(w, tsm_str_of(series), time,
+                         &(struct tsm_field){tsm_str_of(name), TSM_FLOAT, {.f = number}});
+}
+
+int tsm_value_writer_finish(struct tsm_value_writer *w, struct tsm_err *err)
+{
+    write_batch(w);
+    tsm_points_release(&w->points);
+    return w->failure.code ? tsm_err_set(err, w->failure.code, "%s", w->failure.msg) : TSM_OK;
+}
+
+/* ---- deletes in a target --------------------------------------------------------------------- */
+
+struct erasing {
+    struct tsm_value_writer writer;
+    uint64_t rollup;
+    struct tsm_str field; /* Empty: whole rows are deleted. */
+};
+
+static int record_erased(void *erasing, const struct tsm_points *points, struct tsm_err *err)
+{
+    struct erasing *e = erasing;
+    (void)err;
+    for (const struct tsm_point *p = points->points; p < points->points + points->n; p++) {
+        for (uint32_t i = 0; i < p->nfields; i++) {
+            const struct tsm_field *f = &points->fields[p->first_field + i];
+            const struct tsm_record_key key = {p->hash, tsm_hash(f->name)};
+            if (!e->field.n || tsm_str_eq(e->field, f->name))
+                tsm_value_writer_record(&e->writer, e->rollup, key, TSM_RECORD_ERASE, p->time,
+                                        tsm_record_digest(f));
+        }
+    }
+    return TSM_OK;
+}
+
+static void ignore_row(void *ctx, const struct tsm_series_head *head,
+                       const struct tsm_cells *columns, size_t row)
+{
+    (void)ctx, (void)head, (void)columns, (void)row;
+}
+
+static int note_source(struct tsm_query_options opt, const struct tsm_continuous_item *q,
+                       const struct tsm_show *delete, struct tsm_source *source,
+                       struct tsm_err *err)
+{
+    struct erasing e = {.writer = {.backend = opt.backend,
+                                   .database = TSM_STR(TSM_RECORDS_DATABASE),
+                                   .rp = tsm_records_policy(q->meta),
+                                   .now = opt.now},
+                        .rollup = tsm_rollup_id(q),
+                        .field = delete->field};
+    struct tsm_arena arena = {0};
+    struct tsm_expr fields = {.kind = TSM_EXPR_WILDCARD, .u.wildcard = TSM_DATA_ANY_FIELD};
+    struct tsm_expr tags = {.kind = TSM_EXPR_WILDCARD}, *dimension = &tags;
+    struct tsm_expr time = {.kind = TSM_EXPR_VAR, .u.var.name = TSM_STR("time")};
+    struct tsm_expr oldest = {.kind = TSM_EXPR_INTEGER,
+                              .u.integer = opt.now - e.writer.rp->duration};
+    struct tsm_expr own = {.kind = TSM_EXPR_PAREN, .u.paren = delete->condition};
+    struct tsm_expr *recent = tsm_expr_binary(&arena, TSM_TOK_GTE, &time, &oldest);
+    const struct tsm_select select = {
+        .fields = &(struct tsm_select_field){.expr = &fields},
+        .nfields = 1,
+        .target = &(struct tsm_source){.rp = source->rp},
+        .sources = source,
+        .nsources = 1,
+        .condition = delete->condition ? tsm_expr_binary(&arena, TSM_TOK_AND, &own, recent)
+                                       : recent,
+        .dimensions = &dimension,
+        .ndimensions = 1,
+        .raw = true};
+    struct tsm_row_sink answer = tsm_row_sink(ignore_row, NULL);
+    struct tsm_query_ctx ctx;
+    opt.divert = record_erased;
+    opt.divert_ctx = &e;
+    tsm_query_ctx_init(&ctx, &opt);
+    int rc = tsm_into_run(&ctx, &select, &answer.sink, err);
+    tsm_query_ctx_release(&ctx);
+    tsm_arena_release(&arena);
+    int written = tsm_value_writer_finish(&e.writer, rc == TSM_OK ? err : NULL);
+    return rc == TSM_OK ? written : rc;
+}
+
+int tsm_records_note_delete(const struct tsm_query_options *opt, const struct tsm_statement *st,
+                            struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    struct tsm_continuous_list l = {0};
+    int rc = opt->backend->meta(opt->backend->ctx, &m, err);
+    const struct tsm_database *db = rc == TSM_OK ? tsm_meta_database(m, opt->database) : NULL;
+    if (db && tsm_records_policy(m))
+        tsm_continuous_list_read(m, &l);
+    for (size_t i = 0; i < l.n; i++) {
+        for (size_t k = 0; k < st->u.show.nsources && rc == TSM_OK; k++) {
+            struct tsm_source *source = &st->u.show.sources[k];
+            if (l.items[i].rollup && source->rp.n &&
+                tsm_meta_rp(db, source->rp) == l.items[i].target)
+                rc = note_source(*opt, &l.items[i], &st->u.show, source, err);
+        }
+    }
+    tsm_continuous_list_release(&l);
+    tsm_meta_unref(m);
+    return rc;
+}
