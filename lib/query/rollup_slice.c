@@ -467,7 +467,11 @@ static void record_row(const struct slice *s, const struct row *row, bool failed
             : c->write ? failed || has_shrunk(c)
                        : failed && !has(c, COMPUTED))
             continue;
-        if ((s->chained || row->looks_back) && has(c, COMPUTED) && !computes(c, TSM_RECORD_VALUE))
+        /* Otherwise, a changed value may stem from an earlier reading that is not counted yet. */
+        bool explained = !sweeps || c->write || record != c->number[TSM_RECORD_COUNT] ||
+                         !has(c, TSM_RECORD_VALUE) || computes(c, STORED);
+        if ((s->chained || row->looks_back) && explained && has(c, COMPUTED) &&
+            !computes(c, TSM_RECORD_VALUE))
             tsm_value_writer_record(w, id, row->key, TSM_RECORD_VALUE, s->starts[i],
                                     c->number[COMPUTED]);
         if (record != c->number[TSM_RECORD_COUNT])
