@@ -333,6 +333,8 @@ compare() {
 calls() { [[ $(sed -E 's/"([^"\\]|\\.)*"//g' <<<"${2,,}") =~ (^|[^a-z_])($1)[[:space:]]*\( ]]; }
 check_functions() {
     local advice='Apply it when you query the downsampled values'
+    ! calls 'sample|count_hll' "$columns" ||
+        echo "Warning: with ${BASH_REMATCH[2]}(), points later than -l are not downsampled." >&2
     local names='integral|elapsed|cumulative_sum|[a-z_]*(difference|derivative|moving_average)'
     calls "$names|(holt|relative|kaufmans|chande)_[a-z_]*" "$columns" || return 0
     case ${BASH_REMATCH[2]} in

@@ -92,7 +92,7 @@ stops() {
     serve --continuous-interval 0s
     sample
     stops 1 'no continuous query ran' -w 1s x 30d
-    [ "$(q 'SHOW DATABASES')" = x ]
+    [ "$(q 'SHOW DATABASES' | grep -vx _internal)" = x ]
     stop 0
     unset TSM_HOST
     TSM_DATA=data stops 1 unchanged -w 1s x 30d
@@ -237,7 +237,7 @@ stops() {
         unlimited
         downsample x 30d
         hourly /./ "$HOURS|n v=1 $((T + 86400))"
-        [ "$(q 'SHOW DATABASES')" = x ]
+        [ "$(q 'SHOW DATABASES' | grep -vx _internal)" = x ]
     done
     [ "$status $n" = '0 9' ]
 }

@@ -1,12 +1,15 @@
-"""SELECT ... AS * INTO: names, tags and types arrive as they are in the source."""
+"""SELECT ... AS * INTO: names, tags and types arrive as they are in the source. And rollups."""
 
 import json
+import time
 from collections import defaultdict
 
 from checks import check_groups, check_site
 from cluster import CLUSTERS
+from model import expect
 from points import DAY, WEEKS
-from registry import POINTS, operation
+from registry import POINTS, SERVERS, operation
+from testbed import wait_until
 
 from . import data
 
@@ -47,3 +50,32 @@ def downsample(w, rng):
     w.site.query(f'DROP DATABASE "{TARGET}"')
     w.model.policies.remove((TARGET, "autogen"))
     return w.model.remove(lambda k: k.db == TARGET)
+
+
+@operation(sites=SERVERS, modern=True, cluster=True)
+def roll_up_before_expiry(w, rng):
+    """Points that no run of the rollup has seen expire. Their days must have their sums by then."""
+    if not w.up_to_date:
+        return False
+    today = time.time_ns() // DAY * DAY
+    sums = {today - day * DAY: rng.randrange(1, 9) for day in rng.sample(range(20, 40), 4)}
+
+    def stored(rp):
+        series = w.site.query(f"SELECT v FROM {rp}.m", TARGET)[0]
+        return dict(row for s in series for row in s["values"])
+
+    data.ensure(w, TARGET, "autogen")
+    w.site.query(f'CREATE RETENTION POLICY raw ON "{TARGET}" DURATION INF REPLICATION 1')
+    w.site.query(
+        f'CREATE CONTINUOUS QUERY r ON "{TARGET}" BEGIN SELECT sum(*) AS * INTO '
+        "autogen.:MEASUREMENT FROM raw./.*/ GROUP BY time(1d), * END"
+    )
+    lines = "".join(f"m v=1 {day + i}\n" for day, count in sums.items() for i in range(count))
+    w.site.write(TARGET, "raw", lines)
+    w.site.query(f'ALTER RETENTION POLICY raw ON "{TARGET}" DURATION 7d')
+    wait_until(lambda: not stored("raw"), "raw points to expire")
+    expect(stored("autogen") == sums, "a rollup lacks expired points", stored("autogen"))
+    w.site.query(f'DROP DATABASE "{TARGET}"')
+    w.site.query("DROP DATABASE _internal")
+    w.model.policies.remove((TARGET, "autogen"))
+    return True
