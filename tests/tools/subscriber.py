@@ -1,7 +1,8 @@
 """A destination of subscriptions: subscriber.py PORT NAME.
 
 It appends each body that it takes to the file NAME, and a line for each request to NAME.requests.
-The file NAME.does changes its answer: it holds a status, or the word "hang".
+The file NAME.does changes its answer: it holds a status, or the word "hang". A body with the
+value 400 or 413 gets that status instead of 204.
 """
 
 import sys
@@ -19,6 +20,8 @@ class Handler(BaseHTTPRequestHandler):
             does = Path(f"{NAME}.does").read_text().strip() or "204"
         except FileNotFoundError:
             does = "204"
+        if does == "204":
+            does = next((s for s in ("400", "413") if f" v={s} ".encode() in body), does)
         with open(f"{NAME}.requests", "a") as requests:
             print(self.path, self.headers["Authorization"], file=requests)
         if does == "hang":

@@ -116,6 +116,24 @@ metric_is() {
     wait_until metric_is 0 points_total 3 3 3
 }
 
+@test "writes that have waited share a request, and a refused one costs no other" {
+    alone
+    subscribe ALL 1
+    send 0 {1..20}
+    sink 1
+    wait_until got 1 {1..20}
+    [ "$(wc -l <s1.requests)" = 1 ]
+    for refused in 400 413; do
+        : >s1
+        echo 503 >s1.does
+        send 0 1 $refused 2
+        rm s1.does
+        wait_until got 1 1 2
+    done
+    wait_until metric_is 0 points_total 24
+    metric_is 0 lost_writes_total 2
+}
+
 @test "a full queue loses writes, and log and metrics count them all" {
     alone
     subscribe ALL 1

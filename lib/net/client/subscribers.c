@@ -2,7 +2,7 @@
  * net/client/subscribers.c: the queues of the subscriptions, and a thread for each destination.
  *
  * One mutex protects everything. A thread starts with the first write for its destination. It takes
- * a write out of the queue for a request, and puts it back in front if that is to be tried again.
+ * writes out of the queue for a request, and puts them back in front if that is to be tried again.
  */
 #include "net/client/subscribers.h"
 
@@ -24,6 +24,9 @@
 #define LOOK (TSM_SEC / 20)
 #define LAST (2 * TSM_SEC)
 #define COMPLAIN (60 * TSM_SEC)
+#define BEHIND (TSM_SEC / 10) /* a write that has waited so long takes later ones along */
+
+enum { JOINED_BYTES = 256 << 10, JOINED_POINTS = 5000 };
 
 /* The queues of a subscription share it. */
 struct write {
@@ -37,6 +40,7 @@ struct write {
 struct item {
     struct item *next;
     struct write *write;
+    bool alone;     /* it is not joined with others */
     bool refused[]; /* by each lane of the queue */
 };
 
@@ -240,17 +244,21 @@ static void catch_up(struct tsm_subscribers *s)
 }
 
 /* Without the mutex. */
-static enum tsm_send_result deliver(struct lane *l, const struct write *w, struct tsm_err *err)
+static enum tsm_send_result deliver(struct lane *l, const struct item *i, struct tsm_err *err)
 {
     const struct feed *f = l->queue->feed;
     const struct tsm_subscribers_options *opt = &f->all->opt;
-    struct tsm_str lines = tsm_str(w->bytes, w->n);
     struct tsm_buf text = {0};
     enum tsm_send_result delivery = TSM_DELIVERY_SPOILT;
-    int rc = opt->render ? opt->render(opt->ctx, lines, &text, err) : TSM_OK;
+    int rc = TSM_OK;
+    for (; i && rc == TSM_OK; i = i->next)
+        if (opt->render)
+            rc = opt->render(opt->ctx, tsm_str(i->write->bytes, i->write->n), &text, err);
+        else
+            tsm_buf_add(&text, i->write->bytes, i->write->n);
     if (rc == TSM_OK && !atomic_load(&f->ended))
-        delivery = tsm_destination_send(&l->destination, f->database, f->rp,
-                                        opt->render ? tsm_buf_view(&text) : lines, err);
+        delivery = tsm_destination_send(&l->destination, f->database, f->rp, tsm_buf_view(&text),
+                                        err);
     tsm_buf_release(&text);
     return delivery;
 }
@@ -267,37 +275,66 @@ static void pause_lane(struct lane *l, enum tsm_send_result delivery, const char
             l->queue->nlanes > 1 ? "trying the next destination" : "its writes wait");
 }
 
+/* A failure of joined writes may be due to one of them, or to their size. So each gets a request of
+ * its own then. */
 static void settle(struct lane *l, struct item *i, enum tsm_send_result delivery, const char *why)
 {
     struct queue *q = l->queue;
-    bool ended = atomic_load(&q->feed->ended);
-    i->refused[l - q->lanes] = delivery == TSM_DELIVERY_REFUSED;
+    bool ended = atomic_load(&q->feed->ended), joined = i->next;
+    struct item **back = &q->first;
     l->state.up = delivery == TSM_DELIVERY_TAKEN;
     l->state.failures += !l->state.up;
-    if (l->state.up) {
-        l->state.points += i->write->points;
-        l->pause = l->shunned_until = 0;
-        finish(q, i);
-    } else if (ended || delivery == TSM_DELIVERY_SPOILT || !memchr(i->refused, 0, q->nlanes)) {
-        lose(q, i->write, ended ? NULL : why);
-        finish(q, i);
-    } else {
-        pause_lane(l, delivery, why);
-        put_in(q, &q->first, i);
+    for (struct item *next; i; i = next) {
+        next = i->next;
+        i->refused[l - q->lanes] = !joined && delivery == TSM_DELIVERY_REFUSED;
+        i->alone |= delivery != TSM_DELIVERY_AWAY;
+        if (l->state.up) {
+            l->state.points += i->write->points;
+            l->pause = l->shunned_until = 0;
+            finish(q, i);
+        } else if (ended || (!joined && delivery == TSM_DELIVERY_SPOILT) ||
+                   !memchr(i->refused, 0, q->nlanes)) {
+            lose(q, i->write, ended ? NULL : why);
+            finish(q, i);
+        } else {
+            put_in(q, back, i);
+            back = &i->next;
+        }
     }
+    if (back != &q->first && delivery != TSM_DELIVERY_SPOILT)
+        pause_lane(l, delivery, why);
+}
+
+/* The items of one request, as a list. Datagrams wait for no answer, and stay small. */
+static struct item *take_joined(struct lane *l, struct item **at)
+{
+    struct item *first = take_out(l->queue, at), *last = first;
+    uint64_t bytes = first->write->n, points = first->write->points;
+    bool joins = !first->alone && tsm_monotonic() - first->write->came > BEHIND &&
+                 !tsm_str_starts(l->state.url, TSM_STR("udp://"));
+    while (joins && *at && !(*at)->alone) {
+        bytes += (*at)->write->n;
+        points += (*at)->write->points;
+        if (bytes > JOINED_BYTES || points > JOINED_POINTS)
+            break;
+        last->next = take_out(l->queue, at);
+        last = last->next;
+    }
+    last->next = NULL;
+    return first;
 }
 
 static void send_item(struct lane *l, struct item **at)
 {
     struct queue *q = l->queue;
     struct tsm_subscribers *s = q->feed->all;
-    struct item *i = take_out(q, at);
+    struct item *i = take_joined(l, at);
     struct tsm_err err = {0};
     q->turn = (size_t)(l - q->lanes + 1) % q->nlanes;
     l->busy = true;
     pthread_cond_broadcast(&q->changed);
     pthread_mutex_unlock(&s->mutex);
-    enum tsm_send_result delivery = deliver(l, i->write, &err);
+    enum tsm_send_result delivery = deliver(l, i, &err);
     pthread_mutex_lock(&s->mutex);
     l->busy = false;
     settle(l, i, delivery, err.msg);

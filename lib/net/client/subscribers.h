@@ -3,7 +3,7 @@
  * Kapacitor, or another server. http://HOST:PORT gets them by POST /write, udp://HOST:PORT as
  * datagrams.
  *
- * Each destination has a thread, and gets one write after the other. With ALL it has a queue of its
+ * Each destination has a thread, and gets the writes in their order. With ALL it has a queue of its
  * own. With ANY the destinations share one and take turns; what one fails to take goes to the next.
  * A write waits while nobody can be reached, and is sent again when its request got no answer. One
  * that does not fit the queue, or that is refused, is lost; this is logged and counted.
