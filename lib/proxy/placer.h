@@ -1,7 +1,7 @@
 /*
  * proxy/placer.h: writes that cannot go to their groups yet. Either no group has a measurement:
  * then the first group is asked to place it, so that all proxies agree. Or a measurement is moving:
- * then its points wait until it has moved. A thread does both, for one write after the other.
+ * then its points wait until it has moved. A thread does both, for all waiting writes at once.
  */
 #ifndef TSM_PROXY_PLACER_H
 #define TSM_PROXY_PLACER_H
@@ -15,6 +15,7 @@ struct tsm_placing {
     struct tsm_str database;
     struct tsm_texts missing; /* measurements without a group; none: something moves */
     int64_t until;            /* monotonic: then it is given up; set by tsm_placer_add() */
+    bool asked;               /* the placer's own */
     /* Tries the write again: the catalog is new. It may be added once more. code: why the write
      * fails, or TSM_OK. */
     void (*again)(struct tsm_placing *p, int code, const char *message);
