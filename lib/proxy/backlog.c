@@ -29,6 +29,8 @@ enum {
     PIECE = 1 << 20,    /* that is read at a time, at least */
     PARCEL_HEAD = 9,
     DONE = 5 * 8,
+    DONE_SET = 2 * 8 + TSM_BACKLOG_AHEAD / 8,
+    DONE_LONG = DONE + 8 + 2 * DONE_SET + 8,
     DONE_SLOT = 4096, /* a torn write spoils one page at most */
 };
 
@@ -55,6 +57,7 @@ struct tsm_backlog {
     uint64_t at;
     uint64_t sent; /* the last parcel that was on its way under this id when a process ended */
     struct tsm_write_id id;
+    struct tsm_backlog_ahead done_ahead, sent_ahead;
     struct tsm_buf piece;
     int done_fd;
     unsigned slot; /* of `done` that is written next: not the newest sound one */
@@ -75,20 +78,63 @@ static char *path_of(const struct tsm_backlog *b, uint32_t number, const char *s
     return tsm_asprintf("%s/%s%s", b->dir, name, suffix);
 }
 
+/* ---- parcels that leave before their turn ---------------------------------------------------- */
+
+static bool has(const struct tsm_backlog_ahead *a, uint64_t sequence)
+{
+    uint64_t i = sequence - a->base - 1;
+    return i < TSM_BACKLOG_AHEAD && sequence <= a->last && a->bits[i / 8] >> i % 8 & 1;
+}
+
+/* In ascending order. */
+static void include(struct tsm_backlog_ahead *a, uint64_t sequence)
+{
+    uint64_t i = sequence - a->base - 1;
+    TSM_ASSERT(i < TSM_BACKLOG_AHEAD);
+    a->bits[i / 8] |= (uint8_t)(1 << i % 8);
+    a->last = sequence;
+}
+
+static void put_set(uint8_t *p, const struct tsm_backlog_ahead *a)
+{
+    tsm_put_be64(p, a->base);
+    tsm_put_be64(p + 8, a->last);
+    memcpy(p + 16, a->bits, sizeof a->bits);
+}
+
+static void get_set(const uint8_t *p, struct tsm_backlog_ahead *a)
+{
+    a->base = tsm_get_be64(p);
+    a->last = tsm_get_be64(p + 8);
+    memcpy(a->bits, p + 16, sizeof a->bits);
+}
+
+static bool has_left(const struct tsm_backlog *b, uint64_t sequence)
+{
+    return sequence <= b->state.done || has(&b->done_ahead, sequence);
+}
+
 /* ---- opening --------------------------------------------------------------------------------- */
 
 /* Takes the slot if it is sound, and not older than what is known. Returns as pread(). */
 static ssize_t read_done(struct tsm_backlog *b, unsigned slot, bool *found)
 {
-    uint8_t bytes[DONE];
-    ssize_t n = b->opt.fs->pread(b->opt.fs->ctx, b->done_fd, bytes, DONE, (off_t)slot * DONE_SLOT);
-    if (n != DONE || tsm_get_be64(bytes + DONE - 8) != XXH3_64bits(bytes, DONE - 8))
+    const struct tsm_fs *fs = b->opt.fs;
+    uint8_t bytes[DONE_LONG] = {0};
+    ssize_t n = fs->pread(fs->ctx, b->done_fd, bytes, DONE_LONG, (off_t)slot * DONE_SLOT);
+    if (n < DONE || tsm_get_be64(bytes + DONE - 8) != XXH3_64bits(bytes, DONE - 8))
+        return n;
+    if (memcmp(bytes + DONE - 8, bytes + DONE, 8) != 0) /* an older release wrote it */
+        memset(bytes + DONE, 0, DONE_LONG - DONE);
+    else if (tsm_get_be64(bytes + DONE_LONG - 8) != XXH3_64bits(bytes, DONE_LONG - 8))
         return n;
     uint64_t done = tsm_get_be64(bytes), sent = tsm_get_be64(bytes + 8);
     if (done > b->state.done || (done == b->state.done && sent >= b->sent)) {
         b->state.done = done;
         b->sent = sent;
         b->id = (struct tsm_write_id){tsm_get_be64(bytes + 16), tsm_get_be64(bytes + 24), 0, false};
+        get_set(bytes + DONE + 8, &b->done_ahead);
+        get_set(bytes + DONE + 8 + DONE_SET, &b->sent_ahead);
         b->slot = !slot;
     }
     *found = true;
@@ -183,6 +229,8 @@ int tsm_backlog_open(const struct tsm_backlog_options *opt, struct tsm_backlog *
         rc = find_segments(b, err);
     /* What was on its way may be damaged. New parcels must not be taken for it. */
     b->used = b->sent > b->state.last ? b->sent : b->state.last;
+    b->used = b->done_ahead.last > b->used ? b->done_ahead.last : b->used;
+    b->used = b->sent_ahead.last > b->used ? b->sent_ahead.last : b->used;
     *out = rc == TSM_OK ? b : NULL;
     if (rc != TSM_OK)
         tsm_backlog_close(b);
@@ -403,7 +451,7 @@ static int read_piece(struct tsm_backlog *b, const struct segment *s, size_t wan
     return rc;
 }
 
-/* Adds a parcel to the batch. False: it does not belong into it. */
+/* Adds a parcel to the batch, or passes it, which sets ahead.base. False: the batch ends here. */
 static bool add_parcel(const struct tsm_backlog *b, struct tsm_backlog_batch *batch,
                        const struct tsm_wal_record *record, size_t most)
 {
@@ -411,16 +459,26 @@ static bool add_parcel(const struct tsm_backlog *b, struct tsm_backlog_batch *ba
     size_t database = tsm_get_be32(head + 1), rp = tsm_get_be32(head + 5);
     struct tsm_str names = tsm_str(record->payload.p + PARCEL_HEAD, database + rp);
     struct tsm_str content = tsm_str(names.p + names.n, record->payload.n - PARCEL_HEAD - names.n);
-    if (batch->last && batch->id.sender && record->sequence > b->sent)
+    const struct tsm_parcel first = {
+        .kind = batch->kind, .database = batch->database, .rp = batch->rp};
+    const struct tsm_parcel p = {.kind = (enum tsm_parcel_kind)head[0],
+                                 .database = tsm_str(names.p, database),
+                                 .rp = tsm_str(names.p + database, rp)};
+    if (batch->ahead.base && record->sequence - batch->last - 1 >= TSM_BACKLOG_AHEAD)
         return false;
-    if (batch->last && (head[0] != batch->kind || batch->kind != TSM_PARCEL_POINTS ||
-                        !tsm_str_eq(tsm_parcel_undated(tsm_str(names.p, database)),
-                                    tsm_parcel_undated(batch->database)) ||
-                        !tsm_str_eq(tsm_str(names.p + database, rp), batch->rp) ||
-                        batch->content.len + content.n > most))
+    if (batch->last && tsm_parcels_commute(&first, &p)) {
+        batch->ahead.base = batch->last;
+        return true;
+    }
+    if (batch->id.sender && record->sequence > b->sent && !has(&b->sent_ahead, record->sequence))
+        return false;
+    if (batch->last &&
+        (p.kind != batch->kind || p.kind != TSM_PARCEL_POINTS ||
+         !tsm_str_eq(tsm_parcel_undated(p.database), tsm_parcel_undated(batch->database)) ||
+         !tsm_str_eq(p.rp, batch->rp) || batch->content.len + content.n > most))
         return false;
     if (!batch->last) {
-        batch->kind = (enum tsm_parcel_kind)head[0];
+        batch->kind = p.kind;
         tsm_buf_str(&batch->names, names);
         batch->database = tsm_str(tsm_buf_cstr(&batch->names), database);
         batch->rp = tsm_str(batch->database.p + database, rp);
@@ -428,7 +486,10 @@ static bool add_parcel(const struct tsm_backlog *b, struct tsm_backlog_batch *ba
             batch->id = b->id;
     }
     tsm_buf_str(&batch->content, content);
-    batch->last = record->sequence;
+    if (batch->ahead.base)
+        include(&batch->ahead, record->sequence);
+    else
+        batch->last = record->sequence;
     return true;
 }
 
@@ -454,8 +515,8 @@ static void note_damage(struct tsm_backlog *b, const struct segment *s, const ch
     pthread_mutex_unlock(&b->mutex);
 }
 
-/* Takes records of the piece into the batch. *end: behind the last one that was taken or passed
- * over. True: the batch is complete, as the next record does not belong into it. */
+/* Takes records of the piece into the batch. *end: before the first one that still waits
+ * then. True: the batch is complete, as the next record does not belong into it. */
 static bool take_records(struct tsm_backlog *b, const struct segment *s, size_t most,
                          struct tsm_backlog_batch *batch, size_t *end)
 {
@@ -465,11 +526,14 @@ static bool take_records(struct tsm_backlog *b, const struct segment *s, size_t 
     bool complete = false;
     int rc;
     while (!complete && (rc = tsm_wal_next(&r, &record, &err)) != TSM_ENOTFOUND) {
-        if (rc != TSM_OK || !is_parcel(&record))
+        bool damaged = rc != TSM_OK || !is_parcel(&record);
+        if (damaged && batch->ahead.base) /* it is reported when its turn comes */
+            complete = true;
+        else if (damaged)
             note_damage(b, s, rc != TSM_OK ? err.msg : "a record that is no parcel");
-        else if (record.sequence > b->state.done)
+        else if (!has_left(b, record.sequence))
             complete = !add_parcel(b, batch, &record, most);
-        if (!complete)
+        if (!complete && !batch->ahead.base)
             *end = r.at;
     }
     tsm_wal_reader_release(&r);
@@ -529,18 +593,22 @@ int tsm_backlog_next(struct tsm_backlog *b, size_t most, struct tsm_backlog_batc
     return TSM_ENOTFOUND;
 }
 
-static int write_done(struct tsm_backlog *b, uint64_t done, uint64_t sent,
-                      const struct tsm_write_id *id, struct tsm_err *err)
+static int write_done(struct tsm_backlog *b, uint64_t done, const struct tsm_backlog_ahead *ahead,
+                      const struct tsm_backlog_batch *sent, struct tsm_err *err)
 {
     const struct tsm_fs *fs = b->opt.fs;
-    uint8_t bytes[DONE];
+    uint8_t bytes[DONE_LONG];
     tsm_put_be64(bytes, done);
-    tsm_put_be64(bytes + 8, sent);
-    tsm_put_be64(bytes + 16, id->sender);
-    tsm_put_be64(bytes + 24, id->number);
+    tsm_put_be64(bytes + 8, sent->last);
+    tsm_put_be64(bytes + 16, sent->id.sender);
+    tsm_put_be64(bytes + 24, sent->id.number);
     tsm_put_be64(bytes + DONE - 8, XXH3_64bits(bytes, DONE - 8));
-    ssize_t n = fs->pwrite(fs->ctx, b->done_fd, bytes, DONE, (off_t)b->slot * DONE_SLOT);
-    int failed = n == DONE ? fs->fdatasync(fs->ctx, b->done_fd) : n < 0 ? (int)n : -EIO;
+    memcpy(bytes + DONE, bytes + DONE - 8, 8);
+    put_set(bytes + DONE + 8, ahead);
+    put_set(bytes + DONE + 8 + DONE_SET, &sent->ahead);
+    tsm_put_be64(bytes + DONE_LONG - 8, XXH3_64bits(bytes, DONE_LONG - 8));
+    ssize_t n = fs->pwrite(fs->ctx, b->done_fd, bytes, DONE_LONG, (off_t)b->slot * DONE_SLOT);
+    int failed = n == DONE_LONG ? fs->fdatasync(fs->ctx, b->done_fd) : n < 0 ? (int)n : -EIO;
     b->slot ^= !failed;
     return failed ? tsm_err_sys(err, -failed, "write %s/done", b->dir) : TSM_OK;
 }
@@ -551,19 +619,28 @@ int tsm_backlog_send(struct tsm_backlog *b, const struct tsm_backlog_batch *batc
     TSM_ASSERT(b->state.taken > 0 && batch->last > b->state.done);
     b->sent = batch->last;
     b->id = batch->id;
-    return write_done(b, b->state.done, batch->last, &batch->id, err);
+    b->sent_ahead = batch->ahead;
+    return write_done(b, b->state.done, &b->done_ahead, batch, err);
 }
 
 int tsm_backlog_leave(struct tsm_backlog *b, const struct tsm_backlog_batch *batch,
                       struct tsm_err *err)
 {
     TSM_ASSERT(b->state.taken > 0 && batch->last > b->state.done);
-    int rc = write_done(b, batch->last, 0, &(struct tsm_write_id){0}, err);
+    uint64_t done = batch->last;
+    struct tsm_backlog_ahead ahead = {.base = done};
+    for (uint64_t i = 1; i <= TSM_BACKLOG_AHEAD; i++)
+        if (has(&b->done_ahead, done + i) || has(&batch->ahead, done + i))
+            include(&ahead, done + i);
+    while (has(&ahead, done + 1))
+        done++;
+    int rc = write_done(b, done, &ahead, &(struct tsm_backlog_batch){0}, err);
     if (rc != TSM_OK)
         return rc;
     b->sent = 0;
+    b->done_ahead = ahead;
     pthread_mutex_lock(&b->mutex);
-    b->state.done = batch->last;
+    b->state.done = done;
     b->state.taken = 0;
     pthread_mutex_unlock(&b->mutex);
     return TSM_OK;
@@ -607,7 +684,7 @@ static int sift_records(const struct tsm_backlog *b, struct tsm_str old,
             break;
         if (found != TSM_OK || !is_parcel(&record))
             tsm_buf_str(out, bytes);
-        else if (record.sequence > b->state.done && record.sequence <= b->state.last)
+        else if (!has_left(b, record.sequence) && record.sequence <= b->state.last)
             rc = sift_record(&record, bytes, sieve, out, changed, err);
     }
     tsm_wal_reader_release(&r);

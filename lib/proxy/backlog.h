@@ -4,10 +4,9 @@
  *   DIR/000000001.log   records as in format/wal.h, whose payload is a parcel: 1 byte kind, 4 bytes
  *                       length of the database's name, 4 bytes length of the policy's name, both
  *                       names, the content
- *   DIR/done            5 numbers of 8 bytes, big-endian: the sequence of the last parcel that has
- *                       left; that of the last one on its way, sender and number of its id
- *                       (format/write_id.h); the XXH3-64 of those before. They are written in turn
- *                       at the offsets 0 and 4096, so a loss of power spares the state before
+ *   DIR/done            which parcels have left, and which are on their way under what id
+ *                       (docs/format/spool.md). This is written in turn at the offsets 0 and 4096,
+ *                       so a loss of power spares the state before
  *
  * A segment is removed when all of it has left. Damage costs the damaged records alone: it is
  * reported, and the segment stays as NAME.damaged. Without a sound `done` all that is there leaves
@@ -50,13 +49,23 @@ void tsm_backlog_state(struct tsm_backlog *b, struct tsm_backlog_state *s); /* a
 int tsm_backlog_append(struct tsm_backlog *b, struct tsm_parcel *const *parcels, size_t n,
                        struct tsm_err *err);
 
-/* What leaves next: a statement, or the points of consecutive parcels for the same policy. */
+enum { TSM_BACKLOG_AHEAD = 8192 };
+
+/* Parcels that leave before their turn: a set of sequences in (base, last]. */
+struct tsm_backlog_ahead {
+    uint64_t base, last;
+    uint8_t bits[TSM_BACKLOG_AHEAD / 8];
+};
+
+/* What leaves next: a statement, or the oldest parcel with later ones for the same policy. They
+ * pass only points for other policies. */
 struct tsm_backlog_batch {
     enum tsm_parcel_kind kind;
     struct tsm_str database, rp; /* in names */
     struct tsm_buf names, content;
-    uint64_t last;          /* sequence of the last parcel in it */
-    struct tsm_write_id id; /* sender 0: it was not sent before, and has none yet */
+    uint64_t last;                  /* it has all that waits up to this sequence */
+    struct tsm_write_id id;         /* sender 0: it was not sent before, and has none yet */
+    struct tsm_backlog_ahead ahead; /* and these behind `last` */
 };
 void tsm_backlog_batch_release(struct tsm_backlog_batch *b);
 /* Only in memory. */

@@ -318,6 +318,8 @@ int tsm_drain_shed(struct tsm_drain *d, uint64_t last, tsm_shed_fn *fn, void *ct
             rc = tsm_backlog_next(d->opt.backlog, TSM_PARCEL_MOST, &d->batch, err);
         if (rc != TSM_OK || d->batch.last > last)
             break;
+        if (d->batch.ahead.last > last)
+            d->batch.ahead.last = last;
         forget_rejects(d);
         if (d->batch.kind == TSM_PARCEL_STATEMENT)
             rc = fn(ctx, &d->batch, reject, d, err);

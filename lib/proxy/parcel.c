@@ -75,6 +75,14 @@ struct tsm_parcel_address tsm_parcel_split(struct tsm_str database)
     return to;
 }
 
+bool tsm_parcels_commute(const struct tsm_parcel *a, const struct tsm_parcel *b)
+{
+    struct tsm_str x = a->database, y = b->database;
+    return a->kind == TSM_PARCEL_POINTS && b->kind == TSM_PARCEL_POINTS &&
+           (!tsm_str_eq(next_part(&x), next_part(&y)) ||
+            (a->rp.n && b->rp.n && !tsm_str_eq(a->rp, b->rp)));
+}
+
 static bool is_other(struct tsm_str named, uint64_t created)
 {
     uint64_t number;

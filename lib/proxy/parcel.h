@@ -79,6 +79,8 @@ struct tsm_str tsm_parcel_undated(struct tsm_str database);
 void tsm_parcel_owned(struct tsm_buf *out, struct tsm_str database, struct tsm_str owner);
 /* Takes that apart; what is missing is empty. */
 struct tsm_parcel_address tsm_parcel_split(struct tsm_str database);
+/* Whether the order of the two does not matter: they are points for different policies. */
+bool tsm_parcels_commute(const struct tsm_parcel *a, const struct tsm_parcel *b);
 /* Finds the very database and policy of a parcel. TSM_ENOTFOUND: m lacks one of them. */
 int tsm_parcel_find(const struct tsm_meta *m, struct tsm_str database, struct tsm_str rp,
                     const struct tsm_database **db, struct tsm_err *err);

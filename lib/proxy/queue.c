@@ -323,29 +323,34 @@ static bool awaits_rerouting(const struct tsm_queue *q, const struct item *i)
            tsm_in_flight_has(&q->flying, i->parcel->write);
 }
 
-/* Whether the first parcel in memory may leave. The caller holds the mutex. */
-static bool may_send(struct tsm_queue *q)
+/* Whether a parcel in memory may leave, if it is its turn. The caller holds the mutex. */
+static bool may_send(struct tsm_queue *q, const struct item *i)
 {
     struct tsm_backlog_state s;
-    if (!q->direct.first || awaits_rerouting(q, q->direct.first))
+    if (!i || awaits_rerouting(q, i))
         return false;
     tsm_backlog_state(q->backlog, &s);
-    return s.done >= q->direct.first->after && !is_flying(q, q->direct.first->parcel);
+    return s.done >= i->after && !is_flying(q, i->parcel);
 }
 
-/* Takes the parcels of the next request, which may leave. A retry takes all parcels with its id.
- * The caller holds the mutex. */
+/* Takes the parcels of the next request, which may leave. They pass points for other policies. A
+ * retry takes all parcels with its id. The caller holds the mutex. */
 static struct list take_batch(struct tsm_queue *q)
 {
-    struct list batch = {0};
+    struct list batch = {0}, passed = {0};
+    const struct item *first = q->direct.first;
     size_t bytes = 0;
     int64_t until;
     do {
         bytes += q->direct.first->parcel->content.len;
         until = q->direct.first->until;
         append(&batch, pop(&q->direct));
-    } while (q->direct.first && belongs(batch.first, q->direct.first, bytes) &&
-             (batch.first->id.sender || may_send(q)));
+        while (!first->id.sender && q->direct.first &&
+               tsm_parcels_commute(first->parcel, q->direct.first->parcel))
+            append(&passed, pop(&q->direct));
+    } while (q->direct.first && belongs(first, q->direct.first, bytes) &&
+             (first->id.sender || may_send(q, q->direct.first)));
+    put_back(&q->direct, &passed);
     if (!batch.first->id.sender && !is_for_mirror(q, batch.first->parcel->kind)) {
         struct tsm_write_id id = tsm_target_take_id(q->opt.target);
         for (struct item *i = batch.first; i; i = i->next) {
@@ -479,13 +484,19 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct list *beh
         return true;
     }
     tsm_target_end_id(q->opt.target, &batch->first->id);
-    for (struct item *i = batch->first; i; i = i->next)
+    size_t n = 0;
+    for (struct item *i = batch->first; i; i = i->next, n++)
         i->id = (struct tsm_write_id){0};
-    while (batch->first) { /* each is sent again, and gets its own answer */
-        struct list one = {0};
-        append(&one, pop(batch));
-        one.first->id = tsm_target_take_id(q->opt.target);
-        if (!send_batch(q, &one, batch, joined, d))
+    /* Smaller and smaller parts are sent again, until each parcel has its own answer. */
+    size_t most = 1 + (n - 1) / 2 / (d->rejected ? d->rejected : 1);
+    for (put_back(behind, batch); n;) {
+        struct list part = {0};
+        const struct tsm_write_id id = tsm_target_take_id(q->opt.target);
+        for (size_t k = 0; k < most && n; k++, n--) {
+            behind->first->id = id;
+            append(&part, pop(behind));
+        }
+        if (!send_batch(q, &part, behind, joined, d))
             return false;
     }
     return true;
@@ -554,7 +565,7 @@ static void *send_main(void *queue)
         while (q->direct.first && awaits_rerouting(q, q->direct.first))
             append(&q->parked, pop(&q->direct));
         struct list late = take_late(q), batch = {0};
-        if (may_send(q))
+        if (may_send(q, q->direct.first))
             batch = take_batch(q);
         bool looks = !batch.first && (q->state.away || q->asked) && !q->looking && !q->refuses;
         if (!late.first && !batch.first && !looks) {

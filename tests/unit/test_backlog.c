@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -316,6 +317,113 @@ static void test_sifting_with_a_failing_disk(void **state)
     }
 }
 
+static struct tsm_backlog *reopen(struct tsm_backlog *b)
+{
+    tsm_backlog_close(b);
+    return open_backlog(&tsm_fs_posix);
+}
+
+/* A parcel for each letter, numbered from 0. a, b, c: policies of one database; -: its default
+ * policy; x: another database; !: a statement. */
+static struct tsm_backlog *fill_mixed(const char *letters)
+{
+    struct tsm_backlog *b = open_backlog(&tsm_fs_posix);
+    size_t n = strlen(letters);
+    struct tsm_parcel **p = tsm_calloc(n, sizeof *p);
+    for (size_t i = 0; i < n; i++) {
+        p[i] = tsm_parcel_new(letters[i] == '!' ? TSM_PARCEL_STATEMENT : TSM_PARCEL_POINTS,
+                              tsm_str_of(strchr("x!", letters[i]) ? "x" : "d"),
+                              tsm_str(letters + i, letters[i] != '-'));
+        tsm_buf_printf(&p[i]->content, "%zu ", i);
+    }
+    assert_int_equal(tsm_backlog_append(b, p, n, NULL), TSM_OK);
+    while (n)
+        tsm_parcel_unref(p[--n]);
+    tsm_free(p);
+    return b;
+}
+
+/* The next batch has this content and sender. It is sent by 7, or leaves. */
+static void expect_batch(struct tsm_backlog *b, const char *content, uint64_t sender, bool leaves)
+{
+    struct tsm_backlog_batch batch = {0};
+    assert_int_equal(tsm_backlog_next(b, 100, &batch, NULL), TSM_OK);
+    assert_string_equal(tsm_buf_cstr(&batch.content), content);
+    assert_int_equal(batch.id.sender, sender);
+    batch.id.sender = 7;
+    assert_int_equal((leaves ? tsm_backlog_leave : tsm_backlog_send)(b, &batch, NULL), TSM_OK);
+    tsm_backlog_batch_release(&batch);
+}
+
+static void test_points_pass_only_other_policies(void **state)
+{
+    const char *want[] = {"0 3 ", "1 4 8 ", "2 5 ", "6 ", "7 ", "9 ", "10 12 ", "11 "};
+    struct tsm_backlog *b = fill_mixed("axbaxb-ax!axa");
+    (void)state;
+    for (size_t i = 0; i < sizeof want / sizeof *want; i++) {
+        expect_batch(b, want[i], 0, false);
+        expect_batch(b = reopen(b), want[i], 7, true);
+        b = i % 2 ? b : reopen(b);
+    }
+    tsm_backlog_close(b);
+    assert_false(tsm_backlog_exists(&tsm_fs_posix, in_temp("b")));
+}
+
+static void test_a_long_mixed_spool(void **state)
+{
+    enum { N = 3 * TSM_BACKLOG_AHEAD };
+    char letters[N + 1] = "";
+    unsigned long next[] = {0, 1, 2}, batches = 0;
+    struct tsm_backlog_batch batch = {0};
+    (void)state;
+    for (size_t i = 0; i < N; i++)
+        letters[i] = "abx"[i % 3];
+    struct tsm_backlog *b = fill_mixed(letters);
+    while (tsm_backlog_next(b, batches % 4 ? TSM_PARCEL_MOST : 999, &batch, NULL) == TSM_OK) {
+        unsigned long *own = &next[batch.rp.p[0] == 'x' ? 2 : batch.rp.p[0] - 'a'];
+        for (char *p = tsm_buf_cstr(&batch.content); *p; p++, *own += 3)
+            assert_int_equal(strtoul(p, &p, 10), *own);
+        assert_int_equal(tsm_backlog_leave(b, &batch, NULL), TSM_OK);
+        assert_true(++batches < 20);
+    }
+    assert_true(next[0] == N && next[1] == N + 1 && next[2] == N + 2);
+    tsm_backlog_close(b);
+}
+
+/* What has left is not sifted, and an id passes to no other parcel. */
+static void test_sifting_a_mixed_spool(void **state)
+{
+    struct sifting sifting = {0};
+    const struct tsm_sieve sieve = {take_odd, secure, &sifting};
+    struct tsm_backlog *b = fill_mixed("abcabcc");
+    (void)state;
+    expect_batch(b, "0 3 ", 0, true);
+    expect_batch(b, "1 4 ", 0, false);
+    assert_int_equal(tsm_backlog_sift(b, &sieve, NULL), TSM_OK);
+    assert_true(sifting.safe[1] && !sifting.safe[3] && sifting.safe[5]);
+    expect_batch(b, "2 6 ", 0, true);
+    expect_batch(b, "4 ", 0, true);
+    tsm_backlog_close(b);
+}
+
+/* Older releases write only the first 40 bytes of a slot. */
+static void test_short_and_torn_slots(void **state)
+{
+    struct tsm_backlog *b = fill_mixed("abab");
+    (void)state;
+    expect_batch(b, "0 2 ", 0, false);
+    assert_int_equal(truncate(in_temp("b/done"), 40), 0);
+    expect_batch(b = reopen(b), "0 ", 7, true);
+    assert_int_equal(truncate(in_temp("b/done"), 4096 + 512), 0);
+    expect_batch(b = reopen(b), "0 ", 7, true);
+    expect_batch(b, "1 3 ", 0, true);
+    /* New parcels are not taken for one that has left and vanished. */
+    tsm_backlog_close(b);
+    assert_int_equal(unlink(in_temp("b/000000001.log")), 0);
+    expect_batch(b = fill_mixed("aaa"), "0 1 2 ", 0, true);
+    tsm_backlog_close(b);
+}
+
 /* A statement may have a password. So others cannot read the file, and it is removed when all of it
  * was sent. */
 static void test_secrets(void **state)
@@ -392,6 +500,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_torn_position, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_secrets, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_damage, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_points_pass_only_other_policies, make_temp,
+                                        remove_temp),
+        cmocka_unit_test_setup_teardown(test_a_long_mixed_spool, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_sifting_a_mixed_spool, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_short_and_torn_slots, make_temp, remove_temp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

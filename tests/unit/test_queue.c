@@ -300,6 +300,56 @@ static void test_order_of_parcels_that_are_sent_singly(void **state)
     assert_int_equal(group.numbers[2], group.numbers[3]);
 }
 
+static void await_told(int n)
+{
+    for (int i = 0; i < 3000 && atomic_load(&group.told) < n; i++)
+        usleep(10000);
+    assert_int_equal(group.told, n);
+}
+
+static void test_a_rejected_point_is_found_by_halves(void **state)
+{
+    const size_t want[] = {1, 8, 4, 4, 2, 1, 1, 2};
+    uint64_t rejected[9];
+    (void)state;
+    start((enum answer[]){ALL, AGAIN, ALL, AGAIN, AGAIN, ALL, AGAIN}, 7, 0);
+    atomic_store(&group.holds, true);
+    for (size_t i = 0; i < 9; i++) {
+        send_lines(TSM_WAY_DIRECT, "m v=1 1\n", &rejected[i]);
+        await_requests(1);
+    }
+    atomic_store(&group.holds, false);
+    await_told(9);
+    stop();
+    assert_memory_equal(group.points, want, sizeof want);
+    for (size_t i = 0; i < 9; i++)
+        assert_int_equal(rejected[i], i == 6);
+}
+
+static void note_end(void *ctx, const struct tsm_delivered *d)
+{
+    (void)ctx, (void)d;
+    atomic_fetch_add(&group.told, 1);
+}
+
+static void test_joining_past_another_database(void **state)
+{
+    (void)state;
+    start((enum answer[]){ALL}, 1, 0);
+    atomic_store(&group.holds, true);
+    for (size_t i = 0; i < 7; i++) {
+        struct tsm_parcel *p = pack("m v=1 1\n");
+        p->names[0] = i % 2 ? 'x' : 'd'; /* the group has no database xb */
+        tsm_queue_put(group.queue, TSM_WAY_DIRECT, p, note_end, NULL);
+        tsm_parcel_unref(p);
+        await_requests(1);
+    }
+    atomic_store(&group.holds, false);
+    await_told(7);
+    stop();
+    assert_int_equal(group.points[1], 3);
+}
+
 /* Two joined parcels are rerouted in vain. Meanwhile the second piece of write 2 waits, and write 3
  * passes it. The retry has both parcels, although write 3 is in flight with the series of one. */
 static void test_order_while_rerouting(void **state)
@@ -461,6 +511,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_others_get_their_part_once, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_each_dropped_point_counts, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_id_that_was_not_written, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_a_rejected_point_is_found_by_halves, make_temp,
+                                        remove_temp),
+        cmocka_unit_test_setup_teardown(test_joining_past_another_database, make_temp, remove_temp),
     };
     return cmocka_run_group_tests(tests, set_up_small, tear_down_served);
 }
