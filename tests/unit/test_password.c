@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
+#include "net/api/password_cache.h"
 #include "query/change/password.h"
 
 #include "base/banned.h"
@@ -81,12 +82,41 @@ static void odd_hashes(void **state)
     assert_false(tsm_password_check(TSM_STR("x"), tsm_str(longest, sizeof longest)));
 }
 
+static void cache_keeps_all_users(void **state)
+{
+    (void)state;
+    enum { USERS = 10000 };
+    struct tsm_arena a = {0};
+    struct tsm_user *u = tsm_arena_calloc(&a, USERS * sizeof *u);
+    struct tsm_meta m = {.users = u, .nusers = USERS};
+    struct tsm_password_cache *c = tsm_password_cache_new();
+    for (size_t i = 0; i < USERS; i++) {
+        u[i].name = tsm_str_of(tsm_arena_printf(&a, "device%zu", i));
+        u[i].hash = TSM_STR("old");
+        tsm_password_cache_add(c, &m, &u[i], u[i].name);
+    }
+    for (size_t i = 0; i < USERS; i++) {
+        assert_true(tsm_password_cache_has(c, &u[i], u[i].name));
+        assert_false(tsm_password_cache_has(c, &u[i], u[(i + 1) % USERS].name));
+    }
+    u->hash = TSM_STR("new");
+    assert_false(tsm_password_cache_has(c, u, u->name));
+    m.nusers = 2;
+    tsm_password_cache_add(c, &m, u, TSM_STR("changed"));
+    assert_true(tsm_password_cache_has(c, u, TSM_STR("changed")));
+    assert_true(tsm_password_cache_has(c, &u[1], u[1].name));
+    assert_false(tsm_password_cache_has(c, &u[2], u[2].name));
+    tsm_password_cache_free(c);
+    tsm_arena_release(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(check_influxd),
         cmocka_unit_test(own_hashes),
         cmocka_unit_test(odd_hashes),
+        cmocka_unit_test(cache_keeps_all_users),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -265,7 +265,7 @@ static bool check_password(struct tsm_request *r, const struct credentials *c, b
     if ((s->check_password ? s->check_password(s->ctx, c->user, c->password)
                            : tsm_password_check(c->password, hashed->hash)) &&
         u) {
-        tsm_password_cache_add(known, u, c->password);
+        tsm_password_cache_add(known, meta, u, c->password);
         return true;
     }
     return tsm_call_catch_up(r) && call->meta->nusers && check_password(r, c, NULL);

@@ -12,8 +12,8 @@ void tsm_password_cache_free(struct tsm_password_cache *c); /* NULL is allowed *
 /* Whether this password was right for the user before, and the user's hash is still the same. */
 bool tsm_password_cache_has(struct tsm_password_cache *c, const struct tsm_user *u,
                             struct tsm_str password);
-/* The password is right. */
-void tsm_password_cache_add(struct tsm_password_cache *c, const struct tsm_user *u,
-                            struct tsm_str password);
+/* Remembers the right password of u, a user of m. Only users that m lacks are ever evicted. */
+void tsm_password_cache_add(struct tsm_password_cache *c, const struct tsm_meta *m,
+                            const struct tsm_user *u, struct tsm_str password);
 
 #endif
