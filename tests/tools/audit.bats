@@ -108,3 +108,25 @@ foresees() {
     put 204 0 '' "${POINTS[@]}"
     foresees -H "$(url 0)"
 }
+
+@test "nodes and proxies log failed logins at a bounded rate, without passwords" {
+    start_node 0 --auth
+    tsm-query -d node0 "CREATE USER ann WITH PASSWORD 'sesame' WITH ALL PRIVILEGES"
+    login=ann:sesame start_proxy 1 --auth
+    login=ann:sesame ready 1
+    for n in 0 1; do
+        began=$SECONDS
+        gives 401 $n query
+        run ! grep 'login failed' log$n
+        for _ in 1 2 3; do login=ann:sesame2 gives 401 $n query; done
+        gives 401 $n 'query?u=sesame&p=ann'
+        for i in {2..41}; do
+            gives 401 $n query --interface "127.0.0.$i" -H 'Authorization: Bearer sesame'
+        done
+        wait_until grep 'no more are logged' log$n
+        minutes=$(((SECONDS - began + 1) / 60 + 2))
+        lines=$(grep -c 'failed: user="ann" client="127.0.0.1" error="authorization failed"' log$n)
+        ((lines <= minutes && $(grep -c 'login failed' log$n) <= 16 * minutes))
+        run ! grep sesame log$n
+    done
+}

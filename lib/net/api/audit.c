@@ -102,3 +102,32 @@ void tsm_audit_edit(struct tsm_request *r)
                    tsm_parameter(&r->url, TSM_STR("db")), r->status / 100 == 2 ? "ok" : "unknown",
                    "", true);
 }
+
+/* Returns the line's place among those of this minute; TSM_AUDITED: it is there, or none is free. */
+static size_t claim_place(atomic_ullong *places, struct tsm_str line)
+{
+    uint64_t minute = (uint64_t)(tsm_monotonic() / TSM_MINUTE) + 1;
+    unsigned long long key = minute << 32 | (uint32_t)tsm_hash(line), seen = 0;
+    for (size_t i = 0; i < TSM_AUDITED && seen != key; i++) {
+        seen = atomic_load(&places[i]);
+        if (seen >> 32 < minute && atomic_compare_exchange_strong(&places[i], &seen, key))
+            return i;
+    }
+    return TSM_AUDITED;
+}
+
+void tsm_audit_failed_login(struct tsm_request *r, struct tsm_str user, const char *error)
+{
+    struct tsm_buf b = {0};
+    tsm_audit_note_client(r);
+    tsm_buf_puts(&b, "login failed:");
+    put(&b, "user", user, VALUE_BYTES);
+    put(&b, "client", tsm_call(r)->client, VALUE_BYTES);
+    put(&b, "error", tsm_str_of(error), VALUE_BYTES);
+    size_t place = claim_place(tsm_call(r)->api->failed_logins, tsm_buf_view(&b));
+    if (place == TSM_AUDITED - 1)
+        tsm_buf_puts(&b, " note=\"no more are logged in this minute\"");
+    if (place < TSM_AUDITED && r->opt->log)
+        r->opt->log(r->opt->log_ctx, tsm_buf_cstr(&b));
+    tsm_buf_release(&b);
+}

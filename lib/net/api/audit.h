@@ -1,4 +1,4 @@
-/* net/api/audit.h: the log of destructive requests (docs/monitoring.md). */
+/* net/api/audit.h: the log of destructive requests and failed logins (docs/monitoring.md). */
 #ifndef TSM_NET_API_AUDIT_H
 #define TSM_NET_API_AUDIT_H
 
@@ -18,5 +18,7 @@ void tsm_audit_change(struct tsm_request *r, const struct tsm_change *c, int cod
 /* Logs a completed /edit request that writes or removes values, unless its status is 4xx. A line
  * that repeats a recent one within the same minute is suppressed. */
 void tsm_audit_edit(struct tsm_request *r);
+/* Logs at most TSM_AUDITED different lines in a minute. `user` may be empty. */
+void tsm_audit_failed_login(struct tsm_request *r, struct tsm_str user, const char *error);
 
 #endif

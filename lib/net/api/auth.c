@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/map.h"
 #include "base/time.h"
+#include "net/api/audit.h"
 #include "net/api/call.h"
 #include "net/api/freshness.h"
 #include "net/api/password_cache.h"
@@ -70,8 +71,16 @@ static bool read_credentials(struct tsm_request *r, struct credentials *c)
            tsm_base64_decode(rest, &r->arena, &decoded) && split_password(decoded, c);
 }
 
+/* Probes and browsers begin without credentials, which is not worth a line in the log. An unknown
+ * name is left out, as it may be a password in the wrong field. */
 static bool refuse(struct tsm_request *r, const char *text)
 {
+    struct credentials c;
+    if (read_credentials(r, &c) || c.user.n || r->authorization.n ||
+        tsm_request_field(r, "X-Tsm-Credential").n) {
+        const struct tsm_meta *m = tsm_call(r)->meta;
+        tsm_audit_failed_login(r, m && tsm_meta_user(m, c.user) ? c.user : TSM_STR(""), text);
+    }
     TSM_API_COUNT(tsm_call(r)->api, auth_failures, 1);
     tsm_request_error(r, MHD_HTTP_UNAUTHORIZED, "%s", text);
     return false;

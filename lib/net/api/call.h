@@ -71,6 +71,7 @@ struct tsm_api {
     struct tsm_request_tracker *tracker;
     struct tsm_sizes *sizes;            /* NULL: the service has no files */
     atomic_ullong audited[TSM_AUDITED]; /* hashes of the last lines about edits, newest first */
+    atomic_ullong failed_logins[TSM_AUDITED]; /* logged lines: the minute << 32 | a hash */
     struct tsm_api_figures figures;
     atomic_ullong health_logged; /* hash of the last cause that /health has withheld; 0: none */
     int64_t started;             /* nanoseconds since 1970 */
