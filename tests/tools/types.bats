@@ -80,6 +80,17 @@ restart() {
     ready 0 1 2
 }
 
+@test "one write may change a type from shard to shard" {
+    split
+    put 204 2 '' "${of[0]} v=9.5,w=1 9000000"
+    put 204 2 '' "${of[0]} v=1i 1000000" "${of[0]} v=2.5 2000000"
+    put 204 2 '' "${of[0]} v=3i,w=1 3000000" "${of[0]} v=4.5,w=1i 4000000" \
+        "${of[1]} v=5i,w=1 5000000" "${of[1]} v=6.5,w=1 6000000"
+    put 400 2 '' "${of[1]} v=7i 7000000" "${of[1]} v=8.5 8000000" "${of[1]} v=0i 8000001"
+    put 400 2 '' "${of[1]} v=0.5 1000001" "${of[1]} v=0i 2000001"
+    holds 2 s '1 2.5 3 4.5 5 6.5 7 8.5 9.5'
+}
+
 @test "while either group is down, known types are written and others get 503" {
     split
     for down in 1 0; do

@@ -135,7 +135,7 @@ static int survey(struct change *c, struct tsm_err *err)
     struct tsm_str carried = tsm_type_spans_agree(&shards, &c->arena);
     for (size_t i = 0; i < check->fields.n && rc == TSM_OK; i++) {
         const struct tsm_split_field *f = &check->fields.items[i];
-        if (!is_due(c, i))
+        if (f->placement != c->of || check->wanted[i] == TSM_TYPE_FREE)
             continue;
         struct tsm_type_span points = f->span, shard = f->span;
         points.type = shard.type = check->wanted[i];
@@ -143,6 +143,12 @@ static int survey(struct change *c, struct tsm_err *err)
         shard.tmax = f->end - 1;
         /* After a change of the shard duration, groups may cut their shards differently. */
         bool whole = tsm_types_other(stored, &shard) == TSM_TYPE_FREE;
+        if (!is_due(c, i)) {
+            /* Or a new type in one shard of the write would extend over its other shards. */
+            if (tsm_types_other(stored, &points) == TSM_TYPE_FREE)
+                tsm_type_spans_add(&shards, whole ? shard : points, &c->arena);
+            continue;
+        }
         struct tsm_str rivals = whole ? TSM_STR("") : find_rivals(check, &shards, &shard);
         if (c->placement->move && tsm_types_other(rivals, &points) != TSM_TYPE_FREE)
             return wait_for_move(err);
