@@ -191,6 +191,18 @@ int tsm_check_credentials(const char *text, bool list, struct tsm_err *err)
     return rc;
 }
 
+/* Whether every '@' is in a run of whole addresses without schemes, as in "a:1,user@b". */
+static bool lists_addresses(const char *list)
+{
+    for (size_t n; strchr(list + (n = strcspn(list, "/?# \t\r\n,")), '@'); list += n + 1) {
+        const char *colon = memrchr(list, ':', n);
+        if (list[n] != ',' ||
+            (colon && (colon[1] == ',' || colon[1 + strspn(colon + 1, "0123456789")] != ',')))
+            return false;
+    }
+    return true;
+}
+
 int tsm_option_set(const struct tsm_option *o, const char *text, struct tsm_err *err)
 {
     struct tsm_address address;
@@ -198,6 +210,7 @@ int tsm_option_set(const struct tsm_option *o, const char *text, struct tsm_err 
     bool ok = true, flag = true;
     int rc = TSM_OK;
     if (o->argument && tsm_is_word("URL ADDRESS", o->argument) &&
+        !(o->kind == TSM_OPT_LIST && lists_addresses(text)) &&
         tsm_check_credentials(text, o->kind != TSM_OPT_STRING, err) != TSM_OK)
         return tsm_err_wrap(err, TSM_EUSAGE, "option --%s", o->name);
     switch (o->kind) {

@@ -44,13 +44,15 @@ hidden() {
         'tsm-inspect export -b x "http://me:$p@127.0.0.1:1"' \
         'tsm-ship --list "http://me:$p@localhost"' \
         'tsm-ship --list --to "me:$p@127.0.0.1:1"' \
+        'tsm-cluster -H "http://127.0.0.1:2,http://me:$p@127.0.0.1:1" groups' \
         'tsm-raftd -d node --bind "me:$p@127.0.0.1:1"' \
         'timeout 60 tsm-proxy -d spool --backend "127.0.0.1:1,ftp://me:$p@127.0.0.1:2"'
 }
 
 @test "URLs with an @ that need no encoding are accepted" {
     for url in http://h:1/a@b https://me:p@h/a@b a:1,me:p@b:2 http://me:p@a,http://me:p@b \
-        'http://h?u=a@b&p=c' 'unix:/a b/c@d' 'http://me:a%2Fb@[::1]:1/' http://a:1,http://me@b:2; do
+        'http://h?u=a@b&p=c' 'unix:/a b/c@d' 'http://me:a%2Fb@[::1]:1/' http://a:1,http://me@b:2 \
+        a:1,me@b a,me@b:2 me@a,me@b me:p@a:1,me@b a:1,me@b,http://c; do
         tsm-raftd -d node --map "$url" --print-config
     done
 }
