@@ -88,7 +88,7 @@ static void print_stores(const json_t *status)
                (double)json_integer_value(json_object_get(status, "missing_bytes")) / 1e6);
 }
 
-static void print_needs(const json_t *members)
+static void print_notes(const json_t *members)
 {
     for (size_t i = 0; i < json_array_size(members); i++) {
         const json_t *m = json_array_get(members, i);
@@ -97,6 +97,10 @@ static void print_needs(const json_t *members)
             printf("%s needs %lld MiB free beyond its reserve to catch up: free space, enlarge the "
                    "disk or lower --reserve\n",
                    tsm_cluster_text(m, "address"), bytes >> 20);
+        if (json_object_get(m, "handed_over"))
+            printf("%s handed over the lead %.0f s ago: %s\n", tsm_cluster_text(m, "address"),
+                   json_number_value(json_object_get(m, "handed_over_ms")) / 1e3,
+                   tsm_cluster_text(m, "handed_over"));
     }
 }
 
@@ -158,7 +162,7 @@ static void print_members(const json_t *status)
         put_trouble(&row[7], m);
     }
     print_cells(cells, n + 1, COLUMNS);
-    print_needs(json_object_get(status, "members"));
+    print_notes(json_object_get(status, "members"));
     print_stores(status);
 }
 

@@ -154,7 +154,9 @@ static void get_groups(struct tsm_request *r)
     struct cluster_proxy *c = r->ctx;
     const char *mask = tsm_call_cause_mask(r);
     struct tsm_err trouble = {0};
-    bool healthy = service_health(c, &trouble) == TSM_OK && !trouble.msg[0];
+    bool healthy = service_health(c, &trouble) == TSM_OK;
+    tsm_watch_clock_trouble(c->watch, "proxy", &trouble);
+    healthy &= !trouble.msg[0];
     tsm_request_status(r, MHD_HTTP_OK);
     tsm_buf_puts(&r->text, "{\"members\":[]");
     healthy &= tsm_watch_put_groups(c->watch, 0, mask, &r->text);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/alloc.h"
 #include "base/job.h"
@@ -27,6 +28,7 @@ struct group {
     uint64_t id;
     json_t *status;                 /* its last one, or NULL */
     int64_t status_at, majority_at; /* monotonic */
+    int64_t ahead;                  /* of our clock, at least; negative: behind */
     struct tsm_group_watch *watch;
     struct tsm_job thread;
 };
@@ -117,12 +119,15 @@ static void fetch_status(struct tsm_group_watch *w, const struct tsm_group_map *
 {
     struct tsm_err err;
     struct tsm_buf answer = {0};
+    int64_t sent = tsm_now();
     int rc = ask(w, map, g, "/cluster/status?groups=own", &answer, &err);
+    int64_t now = tsm_now(), theirs = rc == TSM_OK && g->last.time > 0 ? g->last.time : now;
     json_t *status = rc == TSM_OK ? json_loads(tsm_buf_cstr(&answer), 0, NULL) : NULL;
     tsm_buf_release(&answer);
     pthread_mutex_lock(&w->mutex);
     json_decref(g->status);
     g->status = status;
+    g->ahead = theirs >= now ? now - theirs : theirs < sent ? sent - theirs : 0;
     g->status_at = tsm_monotonic();
     if (has_majority(g))
         g->majority_at = g->status_at;
@@ -239,6 +244,25 @@ void tsm_watch_trouble(struct tsm_group_watch *w, struct tsm_err *trouble)
     pthread_mutex_unlock(&w->mutex);
     snprintf(trouble->msg, sizeof trouble->msg, "%s", tsm_buf_cstr(&text));
     tsm_buf_release(&text);
+}
+
+void tsm_watch_clock_trouble(struct tsm_group_watch *w, const char *who, struct tsm_err *trouble)
+{
+    if (!w)
+        return;
+    pthread_mutex_lock(&w->mutex);
+    for (size_t i = 0; i < w->n; i++) {
+        const struct group *g = w->groups[i];
+        char name[32] = "the first group";
+        size_t n = strlen(trouble->msg);
+        if (g->number)
+            snprintf(name, sizeof name, "group %" PRIu64, g->number);
+        if (llabs(g->ahead) > TSM_MINUTE)
+            snprintf(trouble->msg + n, sizeof trouble->msg - n,
+                     "%sthe clock of this %s is %.0f s %s %s", n ? "; " : "", who,
+                     (double)llabs(g->ahead) / 1e9, g->ahead > 0 ? "ahead of" : "behind", name);
+    }
+    pthread_mutex_unlock(&w->mutex);
 }
 
 /* The caller holds the mutex. */

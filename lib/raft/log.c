@@ -15,12 +15,13 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/sort.h"
 #include "base/time.h"
 #include "raft/log_impl.h"
 #include "sys/ignored_files.h"
 #include "base/banned.h"
 
-enum { ALIGNMENT = 4096, SEGMENT_LEAST = 256 << 10 };
+enum { ALIGNMENT = 4096, SEGMENT_LEAST = 256 << 10, SAMPLE_MS = 500 };
 
 char *tsm_raft_log_segment_path(const char *dir, uint64_t number)
 {
@@ -166,6 +167,8 @@ void tsm_raft_log_state(struct tsm_raft_log *l, struct tsm_raft_log_state *s)
         .bytes = l->behind,
         .segments = l->nsegments,
         .durable_at = l->durable_at,
+        .sync_low_ms = l->syncs.low_ms,
+        .sync_high_ms = l->syncs.high_ms,
     };
     pthread_mutex_unlock(&l->mutex);
 }
@@ -266,6 +269,30 @@ static void take_entries(struct tsm_raft_log *l, const struct tsm_raft_log_entry
     tsm_raft_log_count(l);
 }
 
+static int by_value(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
+
+/* Samples are spaced in time and scaled by size, as members write the same entries in different
+ * batches. The caller holds the mutex. */
+static void note_durable(struct tsm_raft_log *l, int64_t began, size_t bytes)
+{
+    enum { N = TSM_RAFT_SYNC_SAMPLES };
+    uint64_t sorted[N];
+    int64_t now = l->durable_at = tsm_monotonic();
+    if (now < l->syncs.next_at)
+        return;
+    l->syncs.next_at = now + SAMPLE_MS * TSM_MSEC;
+    l->syncs.ms[l->syncs.count++ % N] = (uint64_t)((now - began) / TSM_MSEC) / (1 + (bytes >> 20)) +
+                                        1;
+    memcpy(sorted, l->syncs.ms, sizeof sorted);
+    tsm_sort(sorted, N, sizeof *sorted, by_value);
+    l->syncs.low_ms = sorted[N / 4];
+    l->syncs.high_ms = sorted[N - 1 - N / 4];
+}
+
 int tsm_raft_log_append(struct tsm_raft_log *l, const struct tsm_raft_log_entry *entries, size_t n,
                         struct tsm_err *err)
 {
@@ -279,6 +306,7 @@ int tsm_raft_log_append(struct tsm_raft_log *l, const struct tsm_raft_log_entry 
     if (rc != TSM_OK)
         return rc;
     s = begun ? begun : s;
+    int64_t began = tsm_monotonic();
     rc = tsm_raft_segment_write(s, entries, n, &l->scratch, err);
     if (rc != TSM_OK && begun)
         tsm_fs_unlink(l->fs, begun->path); /* else the mark may name it */
@@ -290,7 +318,7 @@ int tsm_raft_log_append(struct tsm_raft_log *l, const struct tsm_raft_log_entry 
         pthread_mutex_lock(&l->mutex);
         take_entries(l, entries, n, s, begun != NULL);
         l->mark = mark;
-        l->durable_at = tsm_monotonic();
+        note_durable(l, began, bytes);
         pthread_mutex_unlock(&l->mutex);
         unlink_removed(l);
         return TSM_OK;
@@ -303,6 +331,7 @@ int tsm_raft_log_append(struct tsm_raft_log *l, const struct tsm_raft_log_entry 
 
 int tsm_raft_log_touch(struct tsm_raft_log *l, struct tsm_err *err)
 {
+    int64_t began = tsm_monotonic();
     int rc = tsm_raft_log_resume(l, err);
     if (rc == TSM_OK)
         rc = tsm_raft_mark_write(l->fs, l->mark_fd, &l->mark, false, err);
@@ -312,7 +341,7 @@ int tsm_raft_log_touch(struct tsm_raft_log *l, struct tsm_err *err)
     pthread_mutex_lock(&l->mutex);
     l->ready &= rc == TSM_OK;
     if (rc == TSM_OK)
-        l->durable_at = tsm_monotonic();
+        note_durable(l, began, 0);
     pthread_mutex_unlock(&l->mutex);
     return rc;
 }

@@ -64,6 +64,9 @@ struct tsm_raft_log_state {
     uint64_t bytes; /* of entries behind the checkpoint, about */
     size_t segments;
     int64_t durable_at; /* monotonic: when the last write became durable; 0: none did yet */
+    /* The lower and upper quartile of the time that recent writes took, for each MiB that they
+     * began, rounded up. 0: there were too few. */
+    uint64_t sync_low_ms, sync_high_ms;
 };
 void tsm_raft_log_state(struct tsm_raft_log *l, struct tsm_raft_log_state *s);
 /* Bytes of the entries behind this index, about. */

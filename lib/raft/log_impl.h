@@ -18,6 +18,8 @@ struct tsm_raft_change {
     size_t len;
 };
 
+enum { TSM_RAFT_SYNC_SAMPLES = 12 };
+
 struct tsm_raft_log {
     const struct tsm_fs *fs;
     char *dir;
@@ -47,6 +49,11 @@ struct tsm_raft_log {
     size_t nterms, capterms;
     struct tsm_raft_change *changes;
     size_t nchanges, capchanges;
+    struct {
+        uint64_t ms[TSM_RAFT_SYNC_SAMPLES], count; /* a ring */
+        uint64_t low_ms, high_ms;
+        int64_t next_at; /* monotonic */
+    } syncs;
 };
 
 /* An entry comes to the log; what it had from that index on is gone. */

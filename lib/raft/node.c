@@ -557,6 +557,8 @@ static void do_turn(struct tsm_raft_node *n, struct turn *t)
         rc = tsm_replica_tick(n->replica, tsm_raft_now_ms(), &err);
     if (rc == TSM_OK && t->look)
         rc = look_after_group(n, t->retiring, &err);
+    if (rc == TSM_OK && n->peers)
+        rc = tsm_raft_review_lead(n, t->look, &err);
     if (rc != TSM_OK) {
         refuse(n, err.msg, TSM_EBUSY);
     } else if (t->count) {

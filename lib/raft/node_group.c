@@ -152,6 +152,10 @@ static struct tsm_raft_report make_report(struct tsm_raft_node *n, int64_t now)
                                 .stalled = atomic_load(&n->work_stalled),
                                 .full = tsm_raft_is_full(n),
                                 .memory = n->memory,
+                                .sync_low_ms = log.sync_low_ms,
+                                .sync_high_ms = log.sync_high_ms,
+                                .yielded_for = n->yielded_for,
+                                .yielded_ms = n->yielded_for ? ms_since(n->yielded_at, now) : 0,
                                 .level = n->level};
     r.durable_ms = (uint64_t)((now - (log.durable_at ? log.durable_at : n->opened_at)) / TSM_MSEC);
     snprintf(r.version, sizeof r.version, "%s", TSM_VERSION_TEXT);

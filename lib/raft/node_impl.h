@@ -122,6 +122,11 @@ struct tsm_raft_node {
     uint64_t leader_at;  /* ms: when a leader was known */
     uint64_t open_at;    /* ms: when something could be proposed, or nothing waited for that */
     bool alone;          /* none has been known for long, and the administrator has heard so */
+    struct {
+        uint64_t term;      /* whose leader was logged last */
+        int64_t try_at;     /* monotonic: when to hand over; 0: it is fit, or does not lead */
+        uint64_t tried_for; /* the flaw for which it is handing over */
+    } lead;
 
     /* Of the applier. */
     struct tsm_raft_run run; /* read from the log */
@@ -164,6 +169,8 @@ struct tsm_raft_node {
     struct tsm_raft_known known[TSM_RAFT_MEMBERS_MOST];
     size_t nknown;
     struct tsm_raft_wish wish;
+    uint64_t yielded_for;    /* for the report */
+    int64_t yielded_at;      /* monotonic */
     struct tsm_raft_lag lag; /* in applying entries */
     uint64_t committed, given, applied;
     uint64_t content;          /* the last entry with content that was given */
@@ -209,6 +216,11 @@ int tsm_raft_check_paused(const struct tsm_raft_node *n, struct tsm_err *err);
 /* By the node's thread: as fit() of the replica, and from time to time. */
 size_t tsm_raft_room_fit(void *node, const struct tsm_raft_log_entry *entries, size_t count);
 int tsm_raft_poll_disk_space(struct tsm_raft_node *n, uint64_t now, struct tsm_err *err);
+
+/* ---- node_lead.c ---- */
+
+/* By the node's thread, in each turn. look: the members have just been published. */
+int tsm_raft_review_lead(struct tsm_raft_node *n, bool look, struct tsm_err *err);
 
 /* ---- node_read.c ---- */
 

@@ -10,10 +10,12 @@ enum {
     FIRST_INTEGERS = 11, /* of version 0.1 */
     FIXED = 25,
     PER_ACK = 4,
-    INTEGERS = FIXED + PER_ACK * TSM_RAFT_MEMBERS_MOST,
+    AFTER_ACKS = 4,
+    INTEGERS = FIXED + PER_ACK * TSM_RAFT_MEMBERS_MOST + AFTER_ACKS,
 };
 
-static void list_integers(struct tsm_raft_report *r, uint64_t *list[INTEGERS])
+/* Returns their number, which depends on r->nacks. */
+static size_t list_integers(struct tsm_raft_report *r, uint64_t *list[INTEGERS])
 {
     uint64_t *const all[FIXED] = {&r->term,          &r->leader,      &r->last,
                                   &r->committed,     &r->applied,     &r->behind_bytes,
@@ -25,19 +27,22 @@ static void list_integers(struct tsm_raft_report *r, uint64_t *list[INTEGERS])
                                   &r->fetched_bytes, &r->fetch_bytes, &r->needs_bytes,
                                   &r->nacks};
     memcpy(list, all, sizeof all);
-    for (size_t i = 0; i < TSM_RAFT_MEMBERS_MOST; i++) {
+    for (size_t i = 0; i < r->nacks; i++) {
         struct tsm_raft_ack *a = &r->acks[i];
         uint64_t *const ack[PER_ACK] = {&a->id, &a->index, &a->silent_ms, &a->behind_ms};
         memcpy(list + FIXED + PER_ACK * i, ack, sizeof ack);
     }
+    uint64_t *const rest[AFTER_ACKS] = {&r->sync_low_ms, &r->sync_high_ms, &r->yielded_for,
+                                        &r->yielded_ms};
+    memcpy(list + FIXED + PER_ACK * r->nacks, rest, sizeof rest);
+    return FIXED + PER_ACK * (size_t)r->nacks + AFTER_ACKS;
 }
 
 void tsm_raft_report_encode(const struct tsm_raft_report *r, struct tsm_buf *out)
 {
     struct tsm_raft_report copy = *r;
     uint64_t *list[INTEGERS];
-    size_t n = FIXED + PER_ACK * (size_t)r->nacks;
-    list_integers(&copy, list);
+    size_t n = list_integers(&copy, list);
     uint8_t *p = tsm_buf_room(out, 8 + 8 * n);
     tsm_put_be64(p, n);
     for (size_t i = 0; i < n; i++)
@@ -54,11 +59,14 @@ bool tsm_raft_report_decode(struct tsm_str bytes, struct tsm_raft_report *r)
     *r = (struct tsm_raft_report){0};
     if (n < FIRST_INTEGERS || n > (bytes.n - 8) / 8)
         return false;
-    list_integers(r, list);
-    for (size_t i = 0; i < INTEGERS && i < n; i++)
+    r->nacks = n < FIXED ? 0 : tsm_get_be64(p + 8 * (size_t)FIXED);
+    if (r->nacks > TSM_RAFT_MEMBERS_MOST)
+        return false;
+    size_t known = list_integers(r, list);
+    for (size_t i = 0; i < known && i < n; i++)
         *list[i] = tsm_get_be64(p + 8 + 8 * i);
     size_t begin = 8 + 8 * (size_t)n;
     snprintf(r->version, sizeof r->version, "%.*s",
              (int)(bytes.n - begin < 31 ? bytes.n - begin : 31), bytes.p + begin);
-    return r->nacks <= TSM_RAFT_MEMBERS_MOST;
+    return true;
 }

@@ -41,6 +41,9 @@ struct tsm_raft_report {
     uint64_t needs_bytes; /* free beyond its reserve, for a snapshot that does not fit; or 0 */
     uint64_t nacks;       /* 0 unless it leads */
     struct tsm_raft_ack acks[TSM_RAFT_MEMBERS_MOST];
+    uint64_t sync_low_ms, sync_high_ms; /* as in struct tsm_raft_log_state */
+    /* The enum tsm_raft_flaw for which it last handed over the lead, and the time since then. */
+    uint64_t yielded_for, yielded_ms;
     char version[32]; /* of its program */
 };
 

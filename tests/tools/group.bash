@@ -25,7 +25,7 @@ start_mixed_group() {
 status_is() {
     local status=0
     tsm-cluster -H "$(url "$1")" status >table 2>&1 || status=$?
-    [ "$status" -eq "$2" ] && [ "$(grep -c '127.0.0.1:' table)" -eq 3 ]
+    [ "$status" -eq "$2" ] && [ "$(grep -v 'handed over' table | grep -c '127.0.0.1:')" -eq 3 ]
 }
 
 # is_marked N MEMBER TEXT: node N calls its group degraded, and says this of the member.

@@ -208,6 +208,8 @@ shards() {
     wait_until status_is 0 3 # its clock is wrong
     wait_until responds 503 0 health 'clock of this node is wrong'
     wait_until curl -s --fail "$(url 1)/health"
+    wait_until is_marked 1 0 'handed over'
+    retry tsm-cluster -H "$(url 1)" lead "$(raft 0)" # now it stays for a minute
     must 0 'CREATE DATABASE x'
     ask_all 0 'CREATE RETENTION POLICY p ON x DURATION 0s REPLICATION 1 SHARD DURATION 1h'
     now=$(date +%s)

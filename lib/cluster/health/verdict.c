@@ -22,23 +22,21 @@ bool tsm_member_is_silent(const struct tsm_raft_group_member *m)
 
 struct surroundings {
     bool led;
-    bool other_time;  /* a majority has another time than the member */
-    bool no_vote_due; /* a fourth or sixth member gets none until another one joins */
+    bool own_time_wrong; /* this node's clock is no measure for the others */
+    bool no_vote_due;    /* a fourth or sixth member gets none until another one joins */
 };
 
-static struct surroundings survey(const struct tsm_raft_group_member *m,
-                                  const struct tsm_raft_group_member *members, size_t count)
+static struct surroundings survey(const struct tsm_raft_group_member *members, size_t count)
 {
-    size_t voters = 0, differ = 0;
-    bool led = false;
+    size_t voters = 0;
+    bool led = false, wrong = false;
     for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++) {
         const struct tsm_raft_group_member *o = &members[i];
         led |= o->leads;
+        wrong |= o->self && tsm_raft_flaw(o, members, count) == TSM_FLAW_CLOCK;
         voters += o->role == TSM_RAFT_VOTER;
-        differ += o->role == TSM_RAFT_VOTER && !tsm_member_is_silent(o) &&
-                  llabs(o->skew_ms - m->skew_ms) > TSM_MEMBER_SKEW_MS;
     }
-    return (struct surroundings){led, differ > voters / 2,
+    return (struct surroundings){led, wrong,
                                  voters >= FULL_GROUP && voters % 2 && count == voters + 1};
 }
 
@@ -46,7 +44,8 @@ struct tsm_verdict tsm_member_verdict(const struct tsm_raft_group_member *m,
                                       const struct tsm_raft_group_member *members, size_t count)
 {
     const struct tsm_raft_report *r = &m->report;
-    const struct surroundings s = survey(m, members, count);
+    const struct surroundings s = survey(members, count);
+    enum tsm_raft_flaw flaw = tsm_raft_flaw(m, members, count);
     const char *apart = s.led ? "cut off" : "has no leader";
     const char *arriving = r->applied ? "catching up" : "joining";
     bool repairs = r->damaged > r->unavailable || r->fetched_bytes;
@@ -78,12 +77,13 @@ struct tsm_verdict tsm_member_verdict(const struct tsm_raft_group_member *m,
         {r->refuses > 0, TSM_UNFIT, arriving,
          r->leader ? "this node has not caught up with its group yet"
                    : "this node has not heard of its group yet"},
-        {s.other_time || llabs(m->skew_ms) > TSM_MEMBER_SKEW_MS,
-         s.other_time ? TSM_UNFIT : TSM_FIT_READY, "its clock is wrong",
+        {flaw == TSM_FLAW_CLOCK || (llabs(m->skew_ms) > TSM_MEMBER_SKEW_MS && !s.own_time_wrong),
+         flaw == TSM_FLAW_CLOCK ? TSM_UNFIT : TSM_FIT_READY, tsm_raft_flaw_text(TSM_FLAW_CLOCK),
          "the clock of this node is wrong: a majority has another time"},
         {m->role != TSM_RAFT_VOTER && !(s.no_vote_due && r->applied && m->lag_ms < CURRENT_MS),
          TSM_FIT_READY, "learning", ""},
         {r->stalled > 0, TSM_FIT_LEADS, "has a storage problem", ""},
+        {flaw == TSM_FLAW_DISK, TSM_FIT_READY, tsm_raft_flaw_text(TSM_FLAW_DISK), ""},
     };
     struct tsm_verdict v = {.fitness = TSM_FIT_LEADS};
     for (size_t i = 0; i < sizeof rows / sizeof *rows && v.fitness != TSM_UNFIT; i++) {

@@ -3,12 +3,11 @@
 #ifndef TSM_CLUSTER_VERDICT_H
 #define TSM_CLUSTER_VERDICT_H
 
-#include "raft/node.h"
+#include "raft/fitness.h"
 
 enum {
     TSM_MEMBER_SILENT_MS = 3000, /* A member that sends no report for longer counts as down. */
     TSM_MEMBER_LOST_MS = 10000,  /* A member without a leader for longer refuses queries. */
-    TSM_MEMBER_SKEW_MS = 60000,  /* the largest tolerated difference between clocks */
 };
 
 /* What a member is healthy enough to do. Each grade includes the abilities of the lower ones. */

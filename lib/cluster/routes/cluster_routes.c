@@ -70,6 +70,10 @@ static void put_member(struct tsm_buf *out, const struct tsm_raft_group_member *
         tsm_json_string(out, tsm_str_of(r->version));
         if (r->needs_bytes)
             tsm_buf_printf(out, ",\"needs_bytes\":%" PRIu64, r->needs_bytes);
+        if (r->yielded_for && r->yielded_ms < TSM_HOUR / TSM_MSEC)
+            tsm_buf_printf(out, ",\"handed_over\":\"%s\",\"handed_over_ms\":%" PRIu64,
+                           tsm_raft_flaw_text(r->yielded_for),
+                           r->yielded_ms + (uint64_t)m->heard_ms);
     }
     tsm_buf_byte(out, '}');
 }
@@ -116,6 +120,12 @@ static const char *pending_step(struct tsm_data_node *n,
     return step;
 }
 
+static void add_time(struct tsm_request *r)
+{
+    tsm_request_header(r, "X-Tsm-Time",
+                       tsm_str_of(tsm_arena_printf(&r->arena, "%" PRId64, tsm_now())));
+}
+
 static void give_status(struct tsm_request *r)
 {
     struct tsm_data_node *n = r->ctx;
@@ -140,6 +150,8 @@ static void give_status(struct tsm_request *r)
     struct tsm_err trouble = {0};
     ill += tsm_node_trouble(n, !tsm_str_eq(groups, TSM_STR("own")), &trouble) != TSM_OK;
     tsm_api_add_warnings(r, &trouble);
+    if (tsm_str_eq(groups, TSM_STR("all")))
+        tsm_watch_clock_trouble(n->sharding.watch, "node", &trouble);
     ill += trouble.msg[0] != 0;
     struct tsm_buf stores = {0};
     ill += !tsm_stores_status(n->stores, &stores);
@@ -149,6 +161,8 @@ static void give_status(struct tsm_request *r)
     bool led = !n->service.enter || (st.leader && (count == 0 || there > voters / 2));
     const char *state = !led ? "no majority" : ill ? "degraded" : "healthy";
     tsm_request_status(r, MHD_HTTP_OK);
+    if (tsm_node_clock_agrees(n, false))
+        add_time(r);
     tsm_buf_printf(&r->text,
                    "{\"group\":\"%016" PRIx64 "\",\"state\":\"%s\",\"term\":%" PRIu64
                    ",\"committed\":%" PRIu64 ",\"members\":[",
@@ -215,8 +229,7 @@ static void give_meta(struct tsm_request *r)
             tsm_request_status(r, MHD_HTTP_OK);
             r->type = "application/octet-stream";
             tsm_call_add_limits(r);
-            tsm_request_header(r, "X-Tsm-Time",
-                               tsm_str_of(tsm_arena_printf(&r->arena, "%" PRId64, tsm_now())));
+            add_time(r);
             tsm_cluster_put_map(r, call->meta);
         }
     }
