@@ -30,6 +30,7 @@ enum {
     LOOK_MS = 50,
     PIECE = 16 << 10,
     CONNECT_MS = 10000,
+    PACKET = 1500,
     CPUS = 2,
 };
 
@@ -488,6 +489,9 @@ struct transfer {
     curl_xferinfo_callback on_progress;
     void *progress_ctx;
     long status;
+    int64_t began;
+    curl_off_t sent, received;
+    int64_t connected_at; /* of the connection that the handle keeps; 0: it has none */
 };
 
 static CURL *easy_init(void)
@@ -499,7 +503,7 @@ static void easy_reset(CURL *h)
 {
     struct transfer *t = h;
     tsm_free(t->url);
-    *t = (struct transfer){0};
+    *t = (struct transfer){.connected_at = t->connected_at};
 }
 
 static void easy_cleanup(CURL *h)
@@ -625,10 +629,64 @@ static bool is_cut(const struct exchange *x)
     return sim_network_is_cut(x->from, x->to) || sim_network_is_cut(x->to, x->from);
 }
 
+static CURLcode look_at_progress(const struct transfer *t)
+{
+    if (t->timeout && sim_now() - t->began >= t->timeout)
+        return CURLE_OPERATION_TIMEDOUT;
+    if (t->on_progress && t->on_progress(t->progress_ctx, 0, t->received, 0, t->sent))
+        return CURLE_ABORTED_BY_CALLBACK;
+    return CURLE_OK;
+}
+
+static CURLcode linger(const struct transfer *t, int64_t nanoseconds)
+{
+    CURLcode rc = CURLE_OK;
+    for (int64_t left = nanoseconds; left > 0 && rc == CURLE_OK; left -= LOOK_MS * MSEC) {
+        sim_sleep(left < LOOK_MS * MSEC ? left : LOOK_MS * MSEC);
+        rc = look_at_progress(t);
+    }
+    return rc;
+}
+
+/* Takes the time that a body needs. Transfers share a link packet by packet. */
+static CURLcode carry(struct transfer *t, unsigned from, unsigned to, size_t n, curl_off_t *count)
+{
+    CURLcode rc = linger(t, sim_network_delay(from, to));
+    for (size_t packet; n && rc == CURLE_OK; n -= packet) {
+        packet = n < PACKET ? n : PACKET;
+        *count += (curl_off_t)packet;
+        rc = linger(t, sim_network_occupy(from, to, packet));
+    }
+    return rc;
+}
+
+/* A forgotten connection is silent until the kernel gives it up, or the firewall resets it. */
+static CURLcode check_connection(const struct transfer *t, unsigned from)
+{
+    const struct sim_link *link = sim_network_link(from);
+    CURLcode rc = CURLE_OK;
+    if (t->connected_at >= link->forgot_at)
+        return CURLE_OK;
+    for (int ms = 0; ms < BROKEN_MS && link->forgot_at && rc == CURLE_OK; ms += LOOK_MS)
+        rc = linger(t, LOOK_MS * MSEC);
+    return rc == CURLE_OK ? CURLE_RECV_ERROR : rc;
+}
+
+static CURLcode take_connection(struct transfer *t, unsigned from)
+{
+    if (t->connected_at)
+        return check_connection(t, from);
+    int64_t lookup = sim_network_link(from)->lookup;
+    bool late = t->connect_timeout && lookup > t->connect_timeout;
+    CURLcode rc = linger(t, late ? t->connect_timeout : lookup);
+    t->connected_at = sim_now();
+    return rc == CURLE_OK && late ? CURLE_OPERATION_TIMEDOUT : rc;
+}
+
 /* Waits for the answer. */
 static CURLcode wait_for_answer(const struct transfer *t, struct exchange *x)
 {
-    int64_t began = sim_now(), heard = began;
+    int64_t heard = sim_now();
     for (;;) {
         if (!is_cut(x))
             heard = sim_now();
@@ -638,10 +696,9 @@ static CURLcode wait_for_answer(const struct transfer *t, struct exchange *x)
             return CURLE_RECV_ERROR;
         if (sim_now() - heard > BROKEN_MS * MSEC)
             return CURLE_RECV_ERROR;
-        if (t->timeout && sim_now() - began >= t->timeout)
-            return CURLE_OPERATION_TIMEDOUT;
-        if (t->on_progress && t->on_progress(t->progress_ctx, 0, 0, 0, 0))
-            return CURLE_ABORTED_BY_CALLBACK;
+        CURLcode rc = look_at_progress(t);
+        if (rc != CURLE_OK)
+            return rc;
         sim_wait(x, LOOK_MS * MSEC);
     }
 }
@@ -665,9 +722,8 @@ static CURLcode take_answer(struct transfer *t, const struct exchange *x)
     return CURLE_OK;
 }
 
-static CURLcode easy_perform(CURL *h)
+static CURLcode run_transfer(struct transfer *t)
 {
-    struct transfer *t = h;
     const char *host = strstr(t->url, "://m");
     unsigned from = sim_process_place(sim_process_here()), to = host ? (unsigned)atoi(host + 4) : 0;
     t->status = 0;
@@ -683,18 +739,38 @@ static CURLcode easy_perform(CURL *h)
         sim_sleep(t->timeout ? t->timeout : CONNECT_MS * MSEC);
         return CURLE_OPERATION_TIMEDOUT;
     }
+    t->began = sim_now();
+    t->sent = t->received = 0;
+    CURLcode rc = take_connection(t, from);
+    if (rc == CURLE_OK && http.places[to].daemon)
+        rc = carry(t, from, to, t->body.n, &t->sent);
+    if (rc != CURLE_OK)
+        return rc;
     if (!http.places[to].daemon)
         return CURLE_COULDNT_CONNECT;
     sim_enter_world();
     struct exchange *x = send_request(t, from, to);
     sim_leave_world();
     sim_spawn(http.places[to].daemon->process, serve_connection, x);
-    CURLcode rc = wait_for_answer(t, x);
+    rc = wait_for_answer(t, x);
+    if (rc == CURLE_OK)
+        rc = check_connection(t, from);
+    if (rc == CURLE_OK)
+        rc = carry(t, to, from, x->answer_body.len, &t->received);
     if (rc == CURLE_OK || rc == CURLE_PARTIAL_FILE) {
         CURLcode taken = take_answer(t, x);
         rc = rc == CURLE_OK ? taken : rc;
     }
     x->client_gone = true;
+    return rc;
+}
+
+static CURLcode easy_perform(CURL *h)
+{
+    struct transfer *t = h;
+    CURLcode rc = run_transfer(t);
+    if (rc != CURLE_OK)
+        t->connected_at = 0;
     return rc;
 }
 

@@ -56,7 +56,7 @@ static void on_called(void *ctx, bool was_sync)
         sim_process_kill(sim_process_here());
     }
     if (was_sync)
-        sim_sleep((int64_t)sim_below(2 * TSM_MSEC) +
+        sim_sleep((int64_t)sim_below(2 * TSM_MSEC) + m->sync_time +
                   (m->slow_until > sim_now() ? m->slow_until - sim_now() : 0));
 }
 

@@ -29,6 +29,7 @@ struct member {
     struct tsm_api *api;    /* with a map: serves HTTP */
     uint64_t level;         /* that its program knows (cluster/state/entry.h); 0: the present one */
     int64_t slow_until;     /* its disk hangs */
+    int64_t sync_time;      /* each sync takes so much longer */
     unsigned failures;      /* so many entries fail half-way, as the disk does */
     int64_t back_at;        /* when it starts again, if it is down */
     bool outdated;          /* its group needs a newer program */

@@ -13,6 +13,7 @@
 
 #define MSEC 1000000ll
 enum { SILENT_MS = 3000 /* so long somebody waits for an answer that does not come */ };
+enum { QUEUE_MS = 4000 /* messages that would wait longer for a narrow link are lost */ };
 
 struct letter {
     struct letter *next;
@@ -51,6 +52,8 @@ static struct {
     struct place places[SIM_PLACES + 1];
     bool cut[SIM_PLACES + 1][SIM_PLACES + 1];
     int64_t last[SIM_PLACES + 1][SIM_PLACES + 1]; /* when the last letter of a link arrives */
+    struct sim_link links[SIM_PLACES + 1];
+    int64_t busy_until[SIM_PLACES + 1][SIM_PLACES + 1];
     unsigned lossy, moves;
     struct tsm_raft_answer *answers; /* all of this run */
 } net;
@@ -105,8 +108,30 @@ int64_t sim_network_wait(void)
     return net.lossy && sim_below(SELDOM) == 0 ? (int64_t)sim_below(MOST_SECONDS * TSM_SEC) : 0;
 }
 
+struct sim_link *sim_network_link(unsigned place)
+{
+    return &net.links[place];
+}
+
+int64_t sim_network_occupy(unsigned from, unsigned to, size_t bytes)
+{
+    int64_t *until = &net.busy_until[from][to];
+    if (*until < sim_now())
+        *until = sim_now();
+    if (from && from != to && to)
+        *until += (int64_t)bytes * (net.links[from].byte_time + net.links[to].byte_time);
+    return *until - sim_now();
+}
+
+int64_t sim_network_delay(unsigned from, unsigned to)
+{
+    return from && from != to && to ? net.links[from].delay + net.links[to].delay : 0;
+}
+
 void sim_network_heal(void)
 {
+    memset(net.links, 0, sizeof net.links);
+    memset(net.busy_until, 0, sizeof net.busy_until);
     memset(net.cut, 0, sizeof net.cut);
     net.lossy = 0;
 }
@@ -151,9 +176,15 @@ void __wrap_tsm_raft_peers_send(struct tsm_raft_peers *p, const char *address,
     bool lossy = net.lossy > 0;
     if (p->closing || !to || net.cut[p->number][to] || sim_below(1000) < net.lossy)
         return;
+    int64_t way = sim_network_occupy(p->number, to, message.n);
+    if (way > QUEUE_MS * MSEC) {
+        net.busy_until[p->number][to] = 0; /* a new connection */
+        return;
+    }
+    way += sim_network_delay(p->number, to);
     sim_enter_world();
     for (unsigned copies = lossy && sim_below(100) == 0 ? 2 : 1; copies; copies--) {
-        int64_t at = sim_now() + MSEC / 10 + (int64_t)sim_below(3 * MSEC),
+        int64_t at = sim_now() + way + MSEC / 10 + (int64_t)sim_below(3 * MSEC),
                 *last = &net.last[p->number][to];
         if (lossy && sim_below(50) == 0)
             at += (int64_t)sim_below(1500 * MSEC);
@@ -197,7 +228,7 @@ static bool is_cut(const struct tsm_raft_answer *a)
 bool __wrap_tsm_raft_answer_write(struct tsm_raft_answer *a, const uint8_t *p, size_t n);
 bool __wrap_tsm_raft_answer_write(struct tsm_raft_answer *a, const uint8_t *p, size_t n)
 {
-    sim_sleep((int64_t)sim_below(MSEC));
+    sim_sleep((int64_t)sim_below(MSEC) + sim_network_occupy(a->to, a->from, n));
     if (a->gone || a->asked->closing || is_cut(a))
         return false;
     sim_enter_world();

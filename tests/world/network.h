@@ -8,9 +8,17 @@
 #define WORLD_NETWORK_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 enum { SIM_PLACES = 10 };
+
+/* How a machine reaches the other ones; clients are not affected. Times are in nanoseconds. */
+struct sim_link {
+    int64_t delay, byte_time; /* in each direction */
+    int64_t lookup;           /* of a name, for a new HTTP connection */
+    int64_t forgot_at;        /* its older HTTP connections are silent */
+};
 
 void sim_network_begin(void);
 void sim_network_end(void);
@@ -23,6 +31,11 @@ bool sim_network_is_cut(unsigned from, unsigned to);
 void sim_network_set_lossy(unsigned lossy);
 /* Nanoseconds that a request waits at its server. Some wait for longer than their client. */
 int64_t sim_network_wait(void);
+/* The caller may change it. All is 0 after sim_network_heal(). */
+struct sim_link *sim_network_link(unsigned place);
+/* Queues bytes behind those under way. Returns the nanoseconds until they have left. */
+int64_t sim_network_occupy(unsigned from, unsigned to, size_t bytes);
+int64_t sim_network_delay(unsigned from, unsigned to);
 void sim_network_heal(void);
 /* All addresses change; nobody listens at the old ones. */
 void sim_network_move(void);

@@ -6,6 +6,7 @@
  * the parts. A failed run prints the command that repeats it, which belongs in findings.txt.
  * TALK=1: the members print what they tell the administrator, and how they are.
  * SABOTAGE: a number of enum sabotage. DAMAGE=1: files are damaged, and disks rolled back.
+ * SLOW=1: nothing fails, but a disk or a link stays slow.
  */
 #include <inttypes.h>
 #include <signal.h>
@@ -20,6 +21,35 @@
 
 /* Of CPU time: a run never waits, but make torture gives it only what other steps leave. */
 enum { HANGS_SECONDS = 120 };
+
+static const char *const world_count_names[WORLD_COUNTS] = {
+    [WRITTEN] = "writes",
+    [READ] = "reads",
+    [EMPTIED_LISTS] = "deletes",
+    [REFUSED] = "requests refused",
+    [UNANSWERED] = "without an answer",
+    [CUTS] = "cuts of power",
+    [KILLS] = "kills",
+    [STOPS] = "stops",
+    [PARTITIONS] = "partitions",
+    [FAILURES] = "disks that failed",
+    [HELD_BACK] = "entries that failed",
+    [HANGS] = "that hung",
+    [FILLED] = "that were full",
+    [SLOWED] = "slow disks and links",
+    [SKEWED] = "clocks that were wrong",
+    [DAMAGED] = "damaged files",
+    [ROLLED_BACK] = "disks rolled back",
+    [LED] = "changes of the leader",
+    [MOVED] = "measurements moved",
+    [SPOOLED] = "writes spooled",
+    [REPLACED] = "members replaced",
+    [RESIZED] = "groups that grew or shrank",
+    [FORMED] = "bootstraps",
+    [READDRESSED] = "changes of all addresses",
+    [RESTORED] = "backups restored",
+    [RENAMED] = "beside the original",
+};
 
 static char command[200]; /* repeats the present run */
 static unsigned tests, failed;
@@ -46,8 +76,8 @@ static void run_one(uint64_t seed, struct world_options opt, struct world_result
     opt.talks = setting("TALK", 0);
     snprintf(command, sizeof command,
              "SEED=%" PRIu64
-             " RUNS=1 CLUSTER=%d MEMBERS=%u DAMAGE=%d SABOTAGE=%d build/unit/test_world\n",
-             seed, opt.groups > 1, opt.members, opt.damages, (int)opt.sabotage);
+             " RUNS=1 CLUSTER=%d MEMBERS=%u DAMAGE=%d SLOW=%d SABOTAGE=%d build/unit/test_world\n",
+             seed, opt.groups > 1, opt.members, opt.damages, opt.slow, (int)opt.sabotage);
     setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = HANGS_SECONDS}, NULL);
     world_run(&opt, r);
 }
@@ -60,11 +90,20 @@ static void print_counts(uint64_t runs, const struct world_result *r)
     printf("\n");
 }
 
-static void agree(uint64_t first, unsigned groups, unsigned members, uint64_t runs, bool damages)
+enum kind { TROUBLES, DAMAGE, SLOWNESS };
+static const char *const kind_names[] = {"the troubles", "damaged disks", "slowness"};
+
+static enum kind kind_of(bool damages, bool slow)
+{
+    return slow ? SLOWNESS : damages ? DAMAGE : TROUBLES;
+}
+
+static void agree(uint64_t first, unsigned groups, unsigned members, uint64_t runs, enum kind kind)
 {
     struct world_options opt = {.groups = groups,
                                 .members = members,
-                                .damages = damages,
+                                .damages = kind == DAMAGE,
+                                .slow = kind == SLOWNESS,
                                 .sabotage = (enum sabotage)setting("SABOTAGE", HONEST)};
     struct world_result r, sum = {0};
     char name[60];
@@ -82,7 +121,7 @@ static void agree(uint64_t first, unsigned groups, unsigned members, uint64_t ru
     print_counts(runs, &sum);
     snprintf(name, sizeof name, "%s of %u survive%s %s",
              groups > 1 ? "proxies and two groups" : "a group", members, groups > 1 ? "" : "s",
-             damages ? "damaged disks" : "the troubles");
+             kind_names[kind]);
     end_test(!faults, name);
 }
 
@@ -99,7 +138,7 @@ static void replay(const char *part)
                    &members, &damages) != 4)
             end_test(false, "each line of tests/world/findings.txt is a run");
         else if (strcmp(part, damages ? "disks" : cluster ? "clusters" : "groups") == 0)
-            agree(seed, cluster ? 2 : 1, members, 1, damages);
+            agree(seed, cluster ? 2 : 1, members, 1, kind_of(damages, strstr(line, "SLOW=1")));
     }
     if (!f || fclose(f))
         end_test(false, "tests/world/findings.txt is readable");
@@ -133,7 +172,7 @@ int main(int argc, char **argv)
     if (argc < 2 && getenv("SEED")) {
         printf("1..1\n");
         agree(seed, setting("CLUSTER", 0) ? 2 : 1, (unsigned)setting("MEMBERS", 3),
-              setting("RUNS", 1), setting("DAMAGE", 0));
+              setting("RUNS", 1), kind_of(setting("DAMAGE", 0), setting("SLOW", 0)));
         return failed > 0;
     }
 #if defined __SANITIZE_ADDRESS__ || defined __SANITIZE_THREAD__
@@ -143,18 +182,18 @@ int main(int argc, char **argv)
 #endif
     if (argc < 2 || strcmp(argv[1], "groups") == 0) {
         replay("groups");
-        agree(seed, 1, 3, sized(25, 100), false);
-        agree(seed, 1, 5, sized(5, 20), false);
+        agree(seed, 1, 3, sized(25, 100), TROUBLES);
+        agree(seed, 1, 5, sized(5, 20), TROUBLES);
     }
     if (argc < 2 || strcmp(argv[1], "clusters") == 0) {
         replay("clusters");
-        agree(seed, 2, 3, sized(8, 30), false);
+        agree(seed, 2, 3, sized(8, 30), TROUBLES);
     }
     if (argc < 2 || strcmp(argv[1], "disks") == 0) {
         replay("disks");
-        agree(seed, 1, 3, sized(8, 20), true);
-        agree(seed, 1, 5, sized(2, 4), true);
-        agree(seed, 2, 3, sized(2, 4), true);
+        agree(seed, 1, 3, sized(8, 20), DAMAGE);
+        agree(seed, 1, 5, sized(2, 4), DAMAGE);
+        agree(seed, 2, 3, sized(2, 4), DAMAGE);
     }
     if (argc < 2 || strcmp(argv[1], "sabotage") == 0) {
         notice(NO_FSYNC, 1, 1, "disks that lie are noticed");

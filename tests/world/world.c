@@ -18,6 +18,7 @@
 #include "member.h"
 #include "network.h"
 #include "process.h"
+#include "slowness.h"
 #include "spoolers.h"
 #include "raft/node_impl.h"
 #include "restore.h"
@@ -69,34 +70,6 @@ static struct world {
     bool over, administered, renames, restores;
     bool split[2]; /* whether the registers, and the lists, are split over the groups */
 } w;
-
-const char *const world_count_names[WORLD_COUNTS] = {
-    [WRITTEN] = "writes",
-    [READ] = "reads",
-    [EMPTIED_LISTS] = "deletes",
-    [REFUSED] = "requests refused",
-    [UNANSWERED] = "without an answer",
-    [CUTS] = "cuts of power",
-    [KILLS] = "kills",
-    [STOPS] = "stops",
-    [PARTITIONS] = "partitions",
-    [FAILURES] = "disks that failed",
-    [HELD_BACK] = "entries that failed",
-    [HANGS] = "that hung",
-    [FILLED] = "that were full",
-    [SKEWED] = "clocks that were wrong",
-    [DAMAGED] = "damaged files",
-    [ROLLED_BACK] = "disks rolled back",
-    [LED] = "changes of the leader",
-    [MOVED] = "measurements moved",
-    [SPOOLED] = "writes spooled",
-    [REPLACED] = "members replaced",
-    [RESIZED] = "groups that grew or shrank",
-    [FORMED] = "bootstraps",
-    [READDRESSED] = "changes of all addresses",
-    [RESTORED] = "backups restored",
-    [RENAMED] = "beside the original",
-};
 
 enum sabotage world_sabotage(void)
 {
@@ -513,6 +486,7 @@ static void make_trouble(void)
         if (sim_below(20) == 0)
             move_all();
         power_disk_limit(m->disk, 0);
+        m->sync_time = 0;
         sim_network_heal();
         power_disk_plan_failure(m->disk, 0, 0, false);
     }
@@ -526,7 +500,7 @@ static void end_trouble(void)
         if (!power_disk_is_off(m->disk))
             power_disk_plan_cut(m->disk, 0);
         power_disk_limit(m->disk, 0);
-        m->slow_until = 0;
+        m->slow_until = m->sync_time = 0;
         m->failures = 0;
         set_skew(m, 0);
     }
@@ -604,6 +578,8 @@ static void pass(int64_t until_ms, bool trouble)
             look_after(&w.members[i]);
         if (trouble && sim_below(seldom) == 0)
             make_trouble();
+        if (trouble && w.opt.seed % 2 && w.opt.sabotage == HONEST && sim_below(100) == 0)
+            slowness_draw(sim_below(2) ? any_victim() : any_machine());
         draw_damage(any_member(), 100);
         sim_sleep(20 * TSM_MSEC);
     }
@@ -744,7 +720,7 @@ static void begin(void)
     bool joins_in_peace = w.opt.seed % 10 == 0 && w.opt.sabotage == HONEST;
     /* The level that programs know at first. */
     uint64_t oldest = w.opt.seed % 3 == 1 ? 1 : LEVELS - 1;
-    w.is_current = w.opt.groups > 1 || w.opt.damages || w.opt.seed % 3 == 0;
+    w.is_current = w.opt.groups > 1 || w.opt.damages || w.opt.slow || w.opt.seed % 3 == 0;
     damage_set_groups(w.members, w.n, w.opt.members);
     sim_set_observer(w.opt.talks ? tell : NULL);
     sim_set_haste(sim_below(2) ? 0 : 2 + (unsigned)sim_below(200));
@@ -787,12 +763,8 @@ static void await_repair(void)
         pass(sim_now() / TSM_MSEC + 1000, false);
 }
 
-static void run(void *ctx)
+static void go_through_trouble(void)
 {
-    (void)ctx;
-    begin();
-    clients_start(ask_any);
-    spoolers_start(&w.members[w.n], w.machines - w.n);
     sim_spawn(NULL, w.opt.groups > 1 ? mover : administrator, NULL);
     w.trouble = true;
     int64_t start = sim_now() / TSM_MSEC;
@@ -803,14 +775,29 @@ static void run(void *ctx)
     pass(start + TROUBLE_MS + CALM_MS - RETRY_MS, false);
     await_repair();
     pass(sim_now() / TSM_MSEC + RETRY_MS, false);
+}
+
+static void run(void *ctx)
+{
+    (void)ctx;
+    begin();
+    if (w.opt.slow)
+        pass(sim_now() / TSM_MSEC + CALM_MS, false);
+    clients_start(ask_any);
+    spoolers_start(&w.members[w.n], w.machines - w.n);
+    if (w.opt.slow)
+        slowness_play(w.members, &w.opt);
+    else
+        go_through_trouble();
     clients_expect_success();
     pass(sim_now() / TSM_MSEC + GOOD_MS, false);
+    end_trouble();
     w.over = true;
     while ((!clients_stop() || !spoolers_stop() || w.administered) && !w.result->fault[0])
         pass(sim_now() / TSM_MSEC + 100, false);
     for (unsigned i = w.opt.groups > 1 ? w.n : 0; i < w.machines && !w.result->fault[0]; i++)
         check_member(&w.members[i]);
-    for (unsigned i = 0; i < w.n && w.opt.groups == 1 && !w.result->fault[0]; i++)
+    for (unsigned i = 0; i < w.n && w.opt.groups == 1 && !w.opt.slow && !w.result->fault[0]; i++)
         check_retention(&w.members[i]);
     if (!w.result->fault[0])
         check_files();

@@ -36,6 +36,7 @@ struct world_options {
     unsigned members; /* of each: 1, 3 or 5; 3 when there are two */
     enum sabotage sabotage;
     bool damages; /* files are damaged, and disks rolled back (damage.h) */
+    bool slow;    /* nothing fails, but something stays slow (slowness.h) */
     bool talks;   /* members print what they tell the administrator */
 };
 
@@ -52,6 +53,7 @@ enum world_count {
     FAILURES,
     HELD_BACK,
     HANGS,
+    SLOWED,
     FILLED,
     DAMAGED,
     ROLLED_BACK,
@@ -67,7 +69,6 @@ enum world_count {
     RENAMED,
     WORLD_COUNTS
 };
-extern const char *const world_count_names[WORLD_COUNTS];
 
 struct world_result {
     char fault[600]; /* empty: all is well */
