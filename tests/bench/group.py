@@ -1,9 +1,10 @@
 """tests/bench/group.py: three tsm-raftd as one group on this machine, beside one tsm-raftd and one influxd: ingest, the pause
 when the leader dies or freezes, a member that was away, new members, a backup.
 
-Called by run.sh. Environment: BUILD; DEVICES, ROWS (per device), KEEP=1; PARTS (default: all but versions: "ingest pauses absence join
+Called by run.sh. Environment: BUILD; DEVICES, ROWS (per device), KEEP=1; PARTS (default: "ingest pauses absence join
 backup"); OLD: another tsm-raftd, for the part versions; JOIN_MB: files that new members get.
 TROUBLES: how often the leader gets each signal (default 3).
+STEADY_SECONDS: the length of the part steady, which counts elections under load (default 600).
 """
 
 import base64
@@ -16,6 +17,7 @@ import subprocess
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
                 os.path.join(os.path.dirname(os.path.abspath(__file__)), "../interop")]
@@ -150,6 +152,22 @@ def measure_pauses(results):
                          "%d, %d" % (worst["failed"], worst["wrong counts"]), worst["failed"] + worst["wrong counts"] == 0)
 
 
+def measure_steady(results, path):
+    """The same rows again and again, with 8 clients at each member."""
+    duration, rows, slow = int(os.environ.get("STEADY_SECONDS", "600")), 0, 0
+    with three_nodes() as group, ThreadPoolExecutor(3) as pool:
+        term, start = group.leader().status()["term"], time.monotonic()
+        while time.monotonic() - start < duration:
+            rows += DEVICES * ROWS * len(list(pool.map(load, group.nodes, [path] * 3)))
+            slow += "its disk is slow" in str(group.leader().status())
+        took, elections = time.monotonic() - start, group.leader().status()["term"] - term
+    results.figures["steady"] = {"seconds": took, "rows": rows, "elections": elections}
+    results.table("Equal members under full load",
+                  ["", "rows per second", "elections", "statuses with a slow disk"])
+    results.row(seconds(took), ["%.0f" % (rows / took), str(elections), str(slow)])
+    results.goal("equal members under full load change no leader", str(elections), elections == 0)
+
+
 # ---- a member that was away ---------------------------------------------------------------------
 
 def measure_absence(results, path):
@@ -279,6 +297,7 @@ def main():
         for part, measure in (("ingest", lambda: measure_ingest(results, path)), ("pauses", lambda: measure_pauses(results)),
                               ("absence", lambda: measure_absence(results, path)), ("join", lambda: measure_join(results)),
                               ("backup", lambda: measure_backup(results, path)),
+                              ("steady", lambda: measure_steady(results, path)),
                               ("versions", lambda: measure_versions(results, path))):
             if part in os.environ.get("PARTS", "ingest pauses absence join backup").split():
                 measure()
