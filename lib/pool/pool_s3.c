@@ -51,6 +51,7 @@ struct s3 {
     struct tsm_curl curl;
     struct tsm_crypto crypto;
     CURL *handle;
+    struct tsm_progress progress;
     struct tsm_s3_site site;
     char *prefix; /* "a/b/" or "" */
     char *place;  /* what was given as URL, cut into pieces; the options may point there */
@@ -258,6 +259,7 @@ static int repeat(struct request *r, struct tsm_err *err)
     unsigned patience = s->opt.patience;
     t->curl = &s->curl;
     t->handle = s->handle;
+    t->progress = &s->progress;
     t->opt = &s->opt;
     t->connect_seconds = patience && patience < CONNECT_SECONDS ? patience : CONNECT_SECONDS;
     t->silent_seconds = patience ? patience : SILENT_SECONDS;

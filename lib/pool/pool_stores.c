@@ -365,7 +365,10 @@ static int get(struct tsm_pool *p, const char *name, uint64_t offset, uint64_t s
         version = o.version;
     }
     for (;;) {
+        uint64_t from = range.offset;
         int rc = get_once(s, name, &range, version, err);
+        if (range.offset > from)
+            backoff = tsm_pool_backoff(&s->opt);
         if (rc != TSM_EBUSY || range.refused || !tsm_backoff_wait(&backoff, 0))
             return rc;
     }

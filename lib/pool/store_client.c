@@ -24,6 +24,7 @@ struct tsm_store_client {
     char *url; /* without a slash at the end */
     struct tsm_curl curl;
     CURL *handle;
+    struct tsm_progress progress;
     struct tsm_buf secret; /* that the store has taken last */
     /* The monotonic time of the next ping to a silent store, or 0. It is shared if possible. */
     atomic_llong *probe_at, own_probe_at;
@@ -151,6 +152,7 @@ static int perform(struct request *r, struct tsm_err *err)
     bool watched = r->patient || c->s->silent_seconds > TSM_PING_SECONDS;
     struct tsm_transfer t = {.curl = &c->curl,
                              .handle = c->handle,
+                             .progress = &c->progress,
                              .opt = c->s->opt,
                              .connect_seconds = c->s->connect_seconds,
                              .silent_seconds = r->patient ? 0 : c->s->silent_seconds,

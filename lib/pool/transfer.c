@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/time.h"
 #include "base/banned.h"
 
 enum { PIECE = 8 << 20 }; /* pages of a file are given back after so many bytes */
@@ -23,6 +24,7 @@ static size_t on_read(char *p, size_t size, size_t n, void *ctx)
         tsm_map_forget(t->body, t->sent / PIECE * PIECE, t->sent);
     t->sent += n;
     t->code = t->pace(t->ctx, n, t->err);
+    t->progress->moved = tsm_monotonic();
     return t->code == TSM_OK ? n : CURL_READFUNC_ABORT;
 }
 
@@ -59,6 +61,7 @@ static size_t on_body(char *p, size_t size, size_t n, void *ctx)
     g->offset += n;
     g->size -= g->size == TSM_POOL_TO_END ? 0 : n;
     t->code = t->pace(t->ctx, n, t->err);
+    t->progress->moved = tsm_monotonic();
     return t->code == TSM_OK ? n : n + 1;
 }
 
@@ -73,7 +76,11 @@ static int on_progress(void *ctx, curl_off_t a, curl_off_t received, curl_off_t 
 {
     struct tsm_transfer *t = ctx;
     (void)a, (void)b;
-    t->timed_out = t->liveness && tsm_liveness_lost(t->liveness, t->handle, sent + received);
+    /* Without pings an outage looks like a lost connection, and an upload should outlast one. */
+    t->progress->excused |= !t->liveness && !t->opt->patience;
+    if (tsm_progress_stopped(t->progress, sent + received))
+        return 1;
+    t->timed_out = t->liveness && tsm_liveness_lost(t->liveness, t->handle, t->progress);
     return t->timed_out || (t->opt->stop && atomic_load(t->opt->stop));
 }
 
@@ -107,9 +114,6 @@ void tsm_transfer_begin(struct tsm_transfer *t, char why[CURL_ERROR_SIZE])
     t->code = TSM_OK;
     tsm_buf_reset(&t->text);
     tsm_curl_begin(curl, h, &basics);
-    curl->easy_setopt(h, CURLOPT_CONNECTTIMEOUT, t->connect_seconds);
-    curl->easy_setopt(h, CURLOPT_LOW_SPEED_LIMIT, 1L);
-    curl->easy_setopt(h, CURLOPT_LOW_SPEED_TIME, t->silent_seconds);
     if (t->body) {
         curl->easy_setopt(h, CURLOPT_UPLOAD, 1L);
         curl->easy_setopt(h, CURLOPT_UPLOAD_BUFFERSIZE, 1l << 20);
@@ -149,18 +153,29 @@ static bool is_passing(CURLcode done, const char *why)
     }
 }
 
-int tsm_transfer_run(struct tsm_transfer *t, const char *why, struct tsm_err *err)
+static CURLcode perform(struct tsm_transfer *t, char *why)
 {
-    t->err = err;
+    t->curl->easy_setopt(t->handle, CURLOPT_CONNECTTIMEOUT_MS,
+                         tsm_progress_with_lookup(t->progress, t->connect_seconds * TSM_SEC));
+    tsm_progress_begin(t->progress, t->curl, t->handle, t->silent_seconds * TSM_SEC);
     CURLcode done = t->needs_bundle
                         ? tsm_curl_perform(t->curl, t->handle, t->bucket, t->needs_bundle)
                         : t->curl->easy_perform(t->handle);
+    return tsm_progress_end(t->progress, done, why);
+}
+
+int tsm_transfer_run(struct tsm_transfer *t, char *why, struct tsm_err *err)
+{
+    t->err = err;
+    CURLcode done = perform(t, why);
+    if (done == CURLE_OPERATION_TIMEDOUT && t->progress->resolving && !t->sent)
+        done = perform(t, why); /* with room for the lookup */
     t->curl->easy_getinfo(t->handle, CURLINFO_RESPONSE_CODE, &t->status);
     if (t->code != TSM_OK)
         return t->code;
     if (done == CURLE_ABORTED_BY_CALLBACK && t->timed_out)
         return tsm_err_set(err, TSM_EBUSY, "no answer, and none to /ping");
-    t->timed_out = done == CURLE_OPERATION_TIMEDOUT;
+    t->timed_out = done == CURLE_OPERATION_TIMEDOUT && !t->progress->lost;
     if (done == CURLE_ABORTED_BY_CALLBACK)
         return tsm_err_set(err, TSM_ESTOP, "stopped by a signal");
     /* A refusal that came while the body was sent counts, also when the connection has ended. So

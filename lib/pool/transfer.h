@@ -20,6 +20,7 @@ struct tsm_store_range {
 struct tsm_transfer {
     const struct tsm_curl *curl;
     CURL *handle;
+    struct tsm_progress *progress;        /* of the handle */
     const struct tsm_pool_options *opt;   /* io_limit, insecure, stop */
     long connect_seconds, silent_seconds; /* silent: without a byte; 0: for ever */
     bool bucket;                          /* as in struct tsm_curl_request */
@@ -53,6 +54,6 @@ struct tsm_transfer {
 void tsm_transfer_begin(struct tsm_transfer *t, char why[CURL_ERROR_SIZE]);
 /* Does the request once. TSM_OK: there is an answer, perhaps a refusal: see t->status. TSM_EBUSY:
  * the store cannot be reached, or the connection broke. TSM_ESTOP, or the code of a callback. */
-int tsm_transfer_run(struct tsm_transfer *t, const char *why, struct tsm_err *err);
+int tsm_transfer_run(struct tsm_transfer *t, char *why, struct tsm_err *err);
 
 #endif

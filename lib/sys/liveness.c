@@ -24,9 +24,10 @@ static size_t discard(char *p, size_t size, size_t n, void *ctx)
 
 static int on_progress(void *liveness, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
 {
-    const struct tsm_liveness *l = liveness;
+    struct tsm_liveness *l = liveness;
     (void)a, (void)b, (void)c, (void)d;
-    return l->cancelled(l->ctx);
+    l->progress.excused = true; /* a ping gets its whole timeout */
+    return l->cancelled(l->ctx) || tsm_progress_stopped(&l->progress, 0);
 }
 
 enum tsm_ping tsm_liveness_ping(struct tsm_liveness *l)
@@ -48,43 +49,52 @@ enum tsm_ping tsm_liveness_ping(struct tsm_liveness *l)
     tsm_curl_begin(curl, l->handle, &ping);
     int64_t left = l->patience ? l->patience - (tsm_monotonic() - l->alive_at) : l->timeout;
     int64_t timeout = left >= l->timeout ? l->timeout : left > TSM_SEC ? left : TSM_SEC;
-    curl->easy_setopt(l->handle, CURLOPT_TIMEOUT_MS, (long)(timeout / TSM_MSEC));
+    tsm_progress_begin(&l->progress, curl, l->handle, timeout);
+    curl->easy_setopt(l->handle, CURLOPT_TIMEOUT_MS,
+                      tsm_progress_with_lookup(&l->progress, timeout));
     curl->easy_setopt(l->handle, CURLOPT_MAXAGE_CONN, 3L); /* seconds; an older one may be dead */
     curl->easy_setopt(l->handle, CURLOPT_RESOLVE, l->address);
     CURLcode done = tsm_curl_run(curl, &l->connections, l->handle);
+    done = tsm_progress_end(&l->progress, done, why);
     curl->easy_getinfo(l->handle, CURLINFO_RESPONSE_CODE, &status);
     if (done == CURLE_COULDNT_CONNECT)
         curl->easy_getinfo(l->handle, CURLINFO_OS_ERRNO, &cause);
     curl->easy_setopt(l->handle, CURLOPT_ERRORBUFFER, NULL);
     tsm_free(url);
-    /* A silent name server says nothing about the server. Only the message tells that case. */
-    bool timed_out = !status && done == CURLE_OPERATION_TIMEDOUT && !strstr(why, "Resolving");
+    /* A silent name server says nothing about the server. */
+    bool timed_out = !status && done == CURLE_OPERATION_TIMEDOUT &&
+                     (!l->progress.slow_lookup || l->progress.stalled);
     if (timed_out || status == 504 || cause == EHOSTUNREACH)
         return TSM_PING_SILENT;
     return done == CURLE_COULDNT_CONNECT ? TSM_PING_REFUSED : TSM_PING_ANSWERED;
+}
+
+bool tsm_last_address_note(struct tsm_last_address *a, const struct tsm_curl *curl, CURL *handle)
+{
+    char *ip = NULL;
+    long port = 0;
+    curl->easy_getinfo(handle, CURLINFO_PRIMARY_IP, &ip);
+    curl->easy_getinfo(handle, CURLINFO_PRIMARY_PORT, &port);
+    return ip && *ip && snprintf(a->entry, sizeof a->entry, "*:%ld:[%s]", port, ip) > 0;
 }
 
 /* Pings must reach the machine that has the request, although its name may lead elsewhere by now.
  * Returns false while the request has no connection: its connect timeout applies then. */
 static bool pin_address(struct tsm_liveness *l, CURL *request)
 {
-    char *ip = NULL, entry[100];
-    long port = 0;
-    l->curl->easy_getinfo(request, CURLINFO_PRIMARY_IP, &ip);
-    l->curl->easy_getinfo(request, CURLINFO_PRIMARY_PORT, &port);
-    if (!ip || !*ip)
+    struct tsm_last_address a;
+    if (!tsm_last_address_note(&a, l->curl, request))
         return false;
-    snprintf(entry, sizeof entry, "*:%ld:[%s]", port, ip);
     l->curl->slist_free_all(l->address);
-    l->address = l->curl->slist_append(NULL, entry);
+    l->address = l->curl->slist_append(NULL, a.entry);
     return true;
 }
 
-bool tsm_liveness_lost(struct tsm_liveness *l, CURL *request, curl_off_t bytes)
+bool tsm_liveness_lost(struct tsm_liveness *l, CURL *request, struct tsm_progress *p)
 {
     int64_t now = tsm_monotonic();
-    if (!l->ping_at || bytes != l->bytes) {
-        l->bytes = bytes;
+    if (!l->ping_at || p->moved != l->moved) {
+        l->moved = p->moved;
         l->alive_at = now;
         l->ping_at = now + INTERVAL;
         l->give_up_at = 0;
@@ -94,6 +104,8 @@ bool tsm_liveness_lost(struct tsm_liveness *l, CURL *request, curl_off_t bytes)
     if (now < l->ping_at || !pin_address(l, request))
         return false;
     enum tsm_ping result = tsm_liveness_ping(l);
+    /* If the whole network was down, the connection may recover with it. */
+    p->excused = result != TSM_PING_ANSWERED || tsm_monotonic() - now > INTERVAL;
     now = tsm_monotonic();
     l->ping_at = now + INTERVAL;
     if (result == TSM_PING_ANSWERED)

@@ -7,7 +7,7 @@
 #ifndef TSM_SYS_LIVENESS_H
 #define TSM_SYS_LIVENESS_H
 
-#include "sys/curl_library.h"
+#include "sys/progress.h"
 
 /* GET /ping times out after this long. net/client waits longer if it has only one server. */
 enum { TSM_PING_SECONDS = 5 };
@@ -17,6 +17,15 @@ enum tsm_ping {
     TSM_PING_REFUSED,  /* no connection was made, as when the port is closed */
     TSM_PING_SILENT,   /* a timeout, also at a web proxy, or an unreachable machine */
 };
+
+/* Where a server's name has led the last time. */
+struct tsm_last_address {
+    char entry[80]; /* for CURLOPT_RESOLVE; empty: unknown */
+    bool in_use;    /* Lookups fail or are slow, so new connections go there. */
+};
+
+/* Takes the entry from the handle's connection. False: it has had none. */
+bool tsm_last_address_note(struct tsm_last_address *a, const struct tsm_curl *curl, CURL *handle);
 
 /* This struct pings a server during a long HTTP request, to detect that it has frozen. The caller
  * sets the members up to ctx, and zeroes the rest. The struct is not thread-safe. */
@@ -32,7 +41,8 @@ struct tsm_liveness {
     CURL *handle;
     CURLM *connections;
     struct curl_slist *address;
-    curl_off_t bytes;
+    struct tsm_progress progress; /* of the pings */
+    int64_t moved;                /* of the request */
     /* These monotonic times are of the server's last sign of life, next ping and deadline. */
     int64_t alive_at, ping_at, give_up_at;
 };
@@ -41,8 +51,8 @@ struct tsm_liveness {
 enum tsm_ping tsm_liveness_ping(struct tsm_liveness *l);
 
 /* Returns true if the server is unresponsive, so that `request` must be aborted. Call it from the
- * progress callback, with the bytes sent and received so far. The call may wait for a ping. */
-bool tsm_liveness_lost(struct tsm_liveness *l, CURL *request, curl_off_t bytes);
+ * progress callback, after tsm_progress_stopped(). The call may wait for a ping. */
+bool tsm_liveness_lost(struct tsm_liveness *l, CURL *request, struct tsm_progress *p);
 
 void tsm_liveness_release(struct tsm_liveness *l);
 

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -22,6 +21,7 @@ enum {
     ERROR_MAX = 64 << 10, /* bytes of an error's body that are kept */
     CONNECT_SECONDS = 10,
     KEEPALIVE_SECONDS = 5,
+    RELAY_RATE = 16 << 10,    /* bytes a second: see stall_limit() */
     ONLY_SERVER_SECONDS = 15, /* for a ping, if no other server could take the request */
 };
 
@@ -36,17 +36,17 @@ struct tsm_client {
     struct tsm_curl curl;      /* the functions of libcurl */
     CURL *handle;
     CURLM *connections;
-    bool asked, tsmkit; /* by /ping */
+    struct tsm_progress progress;
+    struct curl_slist *pinned; /* the address that takes the place of lookups, or NULL */
+    bool asked, tsmkit;        /* by /ping */
 
     /* of the request that is under way */
     const struct tsm_client_request *request;
     struct tsm_buf *text;
     struct tsm_err *err;
-    int code;      /* of take() */
-    int64_t due;   /* monotonic: the answer has to begin by then; or 0 */
-    int64_t until; /* monotonic: the timeout; or 0 */
-    int64_t moved; /* monotonic: when `bytes` last grew */
-    curl_off_t bytes, head_bytes;
+    int code;         /* of take() */
+    int64_t answered; /* monotonic: when the answer began; or 0 */
+    curl_off_t head_bytes;
     struct tsm_liveness liveness;
     bool silent, warned; /* `warned` lasts until the next response. */
     bool own;            /* the answer is that of the server itself */
@@ -155,6 +155,9 @@ static void disconnect(struct tsm_client *c)
     if (c->connections)
         c->curl.multi_cleanup(c->connections);
     c->connections = NULL;
+    if (c->pinned)
+        c->curl.slist_free_all(c->pinned);
+    c->pinned = NULL;
 }
 
 void tsm_client_free(struct tsm_client *c)
@@ -233,7 +236,7 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
     struct tsm_client *c = ctx;
     struct tsm_str v;
     n *= size;
-    c->due = 0;
+    c->answered = c->answered ? c->answered : tsm_monotonic();
     c->head_bytes += (curl_off_t)n;
     if (n > 5 && strncmp(p, "HTTP/", 5) == 0) { /* a new answer; the one before was 100 Continue */
         c->content_type[0] = c->index[0] = c->limits[0] = c->reason[0] = 0;
@@ -275,12 +278,15 @@ static size_t on_body(char *p, size_t size, size_t n, void *ctx)
     }
     if (c->request->take && n)
         c->code = c->request->take(c->request->ctx, c->content_type, (const uint8_t *)p, n, c->err);
+    c->progress.moved = tsm_monotonic();  /* take() may have waited */
     return c->code == TSM_OK ? n : n + 1; /* anything but n ends the transfer */
 }
 
 static bool is_late(const struct tsm_client *c)
 {
-    return c->due && tsm_monotonic() > c->due;
+    if (c->answered) /* A subscriber's response is of no use, and may have no end. */
+        return c->opt.without_ping && tsm_monotonic() - c->answered > c->opt.timeout;
+    return c->request->hurry && tsm_monotonic() - c->progress.moved > c->request->hurry;
 }
 
 /* Tells the caller how long the request has waited. Returns whether the request has to end. */
@@ -293,7 +299,8 @@ static bool poll_caller(void *client)
                    (long long)(c->opt.silence / TSM_SEC));
         c->warned = true;
     }
-    if (c->request->waits && c->request->waits(c->request->ctx, tsm_monotonic() - c->moved))
+    if (c->request->waits &&
+        c->request->waits(c->request->ctx, tsm_monotonic() - c->progress.moved))
         c->silent = true;
     return (c->opt.stop && atomic_load(c->opt.stop)) || tsm_control_ended(c->request->control) ||
            is_late(c) || c->silent;
@@ -302,15 +309,14 @@ static bool poll_caller(void *client)
 static int on_progress(void *ctx, curl_off_t a, curl_off_t received, curl_off_t b, curl_off_t sent)
 {
     struct tsm_client *c = ctx;
-    int64_t now = tsm_monotonic();
-    curl_off_t bytes = sent + c->head_bytes + received;
+    struct tsm_progress *p = &c->progress;
     (void)a, (void)b;
-    c->moved = bytes == c->bytes ? c->moved : now;
-    c->bytes = bytes;
+    if (tsm_progress_stopped(p, sent + c->head_bytes + received))
+        return 1;
     /* No ping begins that could outlast the request's own timeout. */
-    if (c->liveness.server &&
-        (!c->until || c->liveness.give_up_at || c->until - now > c->liveness.timeout) &&
-        tsm_liveness_lost(&c->liveness, c->handle, c->bytes))
+    int64_t left = p->limit - (tsm_monotonic() - p->moved);
+    if (c->liveness.server && (!p->limit || c->liveness.give_up_at || left > c->liveness.timeout) &&
+        tsm_liveness_lost(&c->liveness, c->handle, p))
         c->silent = true;
     return poll_caller(c);
 }
@@ -420,18 +426,6 @@ static void add_parameters(struct tsm_client *c, const struct tsm_client_request
     }
 }
 
-/* After a plain close the kernel goes on sending. A request that was given up could then arrive
- * minutes later, and overwrite or delete newer points. A reset discards what is unsent. */
-static int close_socket(void *client, curl_socket_t fd)
-{
-    const struct tsm_client *c = client;
-    const struct linger reset = {.l_onoff = 1};
-    int unsent = 0;
-    if (c->request && ioctl(fd, TIOCOUTQ, &unsent) == 0 && unsent > 0)
-        (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
-    return close(fd);
-}
-
 static void set_options(struct tsm_client *c, const struct tsm_client_request *r, const char *url,
                         struct tsm_str body, char why[CURL_ERROR_SIZE])
 {
@@ -445,20 +439,7 @@ static void set_options(struct tsm_client *c, const struct tsm_client_request *r
                                       .insecure = c->opt.insecure,
                                       .why = why};
     tsm_curl_begin(&c->curl, h, &basics);
-    c->curl.easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS,
-                        (long)(c->opt.connect_timeout ? c->opt.connect_timeout / TSM_MSEC
-                                                      : CONNECT_SECONDS * 1000));
-    int64_t timeout = r->timeout ? r->timeout : c->opt.timeout;
-    c->until = timeout && timeout < TSM_WEEK ? tsm_monotonic() + timeout : 0;
-    if (timeout)
-        c->curl.easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(timeout / TSM_MSEC));
-    c->curl.easy_setopt(h, CURLOPT_TCP_KEEPALIVE, 1L); /* notices a machine that is gone */
-    c->curl.easy_setopt(h, CURLOPT_TCP_KEEPIDLE, (long)KEEPALIVE_SECONDS);
-    /* The kernel gives up after nine probes, which must outlast the silence that is allowed. */
-    long longer = (long)((c->opt.silence < TSM_DAY ? c->opt.silence : TSM_DAY) / 9 / TSM_SEC);
-    c->curl.easy_setopt(h, CURLOPT_TCP_KEEPINTVL, KEEPALIVE_SECONDS + longer);
-    c->curl.easy_setopt(h, CURLOPT_CLOSESOCKETFUNCTION, close_socket);
-    c->curl.easy_setopt(h, CURLOPT_CLOSESOCKETDATA, c);
+    c->curl.easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(c->opt.total_timeout / TSM_MSEC));
     if (r->once) /* libcurl repeats a request when a connection that it has kept ends */
         c->curl.easy_setopt(h, CURLOPT_FRESH_CONNECT, 1L);
     if (c->socket.sun_path[0])
@@ -510,6 +491,65 @@ static int code_of(const struct tsm_client_request *r, CURLcode code, const char
     }
 }
 
+/* A tunnel or a follower acknowledges a large body long before it has passed it on. Pings watch the
+ * server during the time that is added for this. */
+static int64_t stall_limit(const struct tsm_client *c, const struct tsm_client_request *r)
+{
+    int64_t limit = r->timeout ? r->timeout : c->opt.timeout;
+    if (!limit || limit >= TSM_WEEK)
+        return 0;
+    return limit + (tsm_client_server(c) ? (int64_t)(r->body.n / RELAY_RATE) * TSM_SEC : 0);
+}
+
+static CURLcode run_once(struct tsm_client *c, char why[CURL_ERROR_SIZE])
+{
+    CURL *h = c->handle;
+    const struct tsm_last_address *a = c->request->address;
+    const char *pin = a && a->in_use ? a->entry : "";
+    if (strcmp(pin, c->pinned ? c->pinned->data : "") != 0) {
+        disconnect(c); /* libcurl keeps the address with the connections */
+        c->pinned = *pin ? c->curl.slist_append(NULL, pin) : NULL;
+        c->progress.slow_lookup = false;
+    }
+    int64_t connect = c->opt.connect_timeout ? c->opt.connect_timeout : CONNECT_SECONDS * TSM_SEC;
+    int64_t limit = stall_limit(c, c->request);
+    connect = limit && limit < connect ? limit : connect; /* a name's addresses share this time */
+    c->curl.easy_setopt(h, CURLOPT_RESOLVE, c->pinned);
+    c->curl.easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS,
+                        tsm_progress_with_lookup(&c->progress, connect));
+    tsm_progress_begin(&c->progress, &c->curl, h, limit);
+    /* The kernel gives up after nine probes, which must outlast the silence that is allowed. */
+    long longer = (long)((c->opt.silence < TSM_DAY ? c->opt.silence : TSM_DAY) / 9 / TSM_SEC);
+    c->curl.easy_setopt(h, CURLOPT_TCP_KEEPINTVL, KEEPALIVE_SECONDS + longer);
+    CURLcode done = tsm_progress_end(&c->progress, tsm_curl_run(&c->curl, &c->connections, h), why);
+    if (done != CURLE_OK) /* libcurl would keep a connection of HTTP/2 */
+        disconnect(c);
+    return done;
+}
+
+/* Tries again if the fault was that of a kept connection or of a name lookup, not of the server. */
+static CURLcode run(struct tsm_client *c, char why[CURL_ERROR_SIZE])
+{
+    const struct tsm_progress *p = &c->progress;
+    struct tsm_last_address *a = c->request->address;
+    bool may_wait = !c->opt.total_timeout;
+    CURLcode done = run_once(c, why);
+    if (done == CURLE_OPERATION_TIMEDOUT && p->lost && !p->opened && !c->answered && may_wait)
+        done = run_once(c, why); /* as libcurl does after a reset */
+    long sent = 0;
+    c->curl.easy_getinfo(c->handle, CURLINFO_REQUEST_SIZE, &sent);
+    bool slow = p->slow_lookup && (p->resolving || p->opened);
+    bool too_slow = done == CURLE_OPERATION_TIMEDOUT && (p->resolving || !sent) && !p->stalled;
+    if (slow && a && a->entry[0])
+        a->in_use = true;
+    if (slow && may_wait && (too_slow || (p->resolving && a && a->in_use)))
+        done = run_once(c, why);
+    if (done == CURLE_OK && a && (p->opened || !a->entry[0]) &&
+        tsm_last_address_note(a, &c->curl, c->handle))
+        a->in_use |= p->slow_lookup;
+    return done;
+}
+
 int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
                   struct tsm_response *head, struct tsm_buf *text, struct tsm_err *err)
 {
@@ -526,9 +566,9 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     c->text = text;
     c->err = err;
     c->code = TSM_OK;
-    c->due = r->hurry ? tsm_monotonic() + r->hurry : 0;
+    c->answered = 0;
     c->retry_after = 0;
-    c->moved = tsm_monotonic();
+    int64_t began = tsm_monotonic();
     c->silent = c->own = false;
     int64_t ping_seconds = r->of_member ? TSM_PING_SECONDS : ONLY_SERVER_SECONDS;
     c->liveness = (struct tsm_liveness){.curl = &c->curl,
@@ -542,7 +582,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     set_options(c, r, tsm_buf_cstr(&url), r->form ? tsm_buf_view(&form) : r->body, why);
     /* A request that the caller repeats ends early, as a new connection may reach a successor. */
     bool early = r->repeatable && c->opt.silence > c->liveness.timeout;
-    if (c->liveness.server && !c->until)
+    if (c->liveness.server && !stall_limit(c, r))
         c->liveness.patience = early ? c->liveness.timeout : c->opt.silence;
     headers = add_header(c, headers, "Accept", tsm_str_of(r->accept));
     headers = add_header(c, headers, "X-Tsm-Index", r->index);
@@ -559,13 +599,12 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     CURLcode done;
     bool unconnected; /* A paused server completes no TLS handshake. */
     do {
-        done = tsm_curl_run(&c->curl, &c->connections, c->handle);
+        done = run(c, why);
         c->curl.easy_getinfo(c->handle, CURLINFO_REQUEST_SIZE, &sent);
         unconnected = c->liveness.patience && done == CURLE_OPERATION_TIMEDOUT && !sent;
-    } while (unconnected && tsm_monotonic() - c->moved < c->liveness.patience);
+    } while (unconnected && tsm_monotonic() - began < c->liveness.patience);
     tsm_liveness_release(&c->liveness);
-    if (done != CURLE_OK) /* libcurl would keep a connection of HTTP/2 */
-        disconnect(c);
+    bool late = is_late(c);
     c->request = NULL;
     if (done == CURLE_OPERATION_TIMEDOUT && r->once && !sent)
         done = CURLE_COULDNT_CONNECT;
@@ -577,6 +616,8 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     head->silent = c->silent || unconnected;
     c->warned &= !status;
     const char *hint = head->silent && c->opt.silence ? "; raise --timeout to wait longer" : "";
+    head->silent |= c->progress.lost;
+    head->unacknowledged = done != CURLE_OK && c->progress.resent > 1;
     c->curl.slist_free_all(headers);
     tsm_buf_release(&url);
     tsm_buf_release(&form);
@@ -584,7 +625,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
         return c->code;
     if (done == CURLE_ABORTED_BY_CALLBACK && tsm_control_check(r->control, 0, err) != TSM_OK)
         return TSM_EQUERY;
-    if (done == CURLE_ABORTED_BY_CALLBACK && is_late(c))
+    if (done == CURLE_ABORTED_BY_CALLBACK && late)
         return tsm_err_set(err, TSM_EUNKNOWN, "%s: no answer yet", c->shown);
     if (done == CURLE_ABORTED_BY_CALLBACK && c->silent)
         return tsm_err_set(err, TSM_EUNKNOWN, "%s: no answer, and none to /ping%s", c->shown, hint);

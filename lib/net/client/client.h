@@ -9,7 +9,8 @@
  * unix:PATH for a daemon's socket. One thread at a time.
  *
  * Every request over TCP watches its server (sys/liveness.h). It may take as long as the server
- * answers pings, and ends with TSM_EUNKNOWN when the server goes silent.
+ * answers pings, and ends with TSM_EUNKNOWN when the server goes silent, or when its packets are
+ * not acknowledged (sys/progress.h).
  */
 #ifndef TSM_NET_CLIENT_H
 #define TSM_NET_CLIENT_H
@@ -29,7 +30,8 @@ struct tsm_client_options {
     bool without_ping;           /* the server may know only /write; needs a timeout */
     const char *advice;          /* is added to the text of status 401; or NULL */
     const atomic_bool *stop;     /* ends a request that is under way, and waiting; may be NULL */
-    int64_t timeout;             /* nanoseconds for a whole request; 0: no limit */
+    int64_t timeout;             /* nanoseconds in which no byte moves; 0: no limit */
+    int64_t total_timeout;       /* for a whole request, only if the user has set one; or 0 */
     int64_t connect_timeout;     /* nanoseconds; 0: 10 s */
     int64_t patience;            /* nanoseconds for which a write is tried again */
     int64_t silence;             /* a tool's --timeout in nanoseconds; 0: one ping decides */
@@ -70,6 +72,7 @@ struct tsm_response {
     bool client_error, server_error; /* 4xx, 5xx */
     bool gateway_failed;             /* 502 or 504 of a web proxy that got no response */
     bool silent;                     /* the request was given up, as pings got no answer */
+    bool unacknowledged;             /* it was given up while its packets got lost */
     int64_t time;                    /* X-Tsm-Time: the server's clock; 0: not told */
     unsigned retry_after;            /* Retry-After: seconds to wait; 0: not told */
     enum tsm_server_role role;       /* X-Tsm-Role */
@@ -89,12 +92,13 @@ struct tsm_client_request {
     const char *accept; /* or NULL */
     /* Headers of the request, which take the place of the client's own; empty: none. */
     struct tsm_str authorization, index, credential;
-    struct tsm_str id;        /* X-Request-Id */
-    struct tsm_str addressee; /* X-Tsm-For: meta/addressee.h */
-    bool anonymous;           /* without the client's own credentials */
-    bool once;                /* it would do harm when it is done twice: see net/client/target.h */
-    int64_t timeout;          /* nanoseconds; 0: that of the client */
-    /* Nanoseconds after which it is given up unless the answer has begun; 0: never. A target uses
+    struct tsm_str id;                /* X-Request-Id */
+    struct tsm_str addressee;         /* X-Tsm-For: meta/addressee.h */
+    struct tsm_last_address *address; /* Is used and updated; NULL unless the id is checked. */
+    bool anonymous;                   /* without the client's own credentials */
+    bool once;       /* it would do harm when it is done twice: see net/client/target.h */
+    int64_t timeout; /* nanoseconds; 0: that of the client */
+    /* A shorter timeout that holds until the answer begins; 0: none. A target uses
      * this for the first of several members only, and asks that one again after the others. */
     int64_t hurry;
     /* The caller may repeat it elsewhere if its server goes silent: see net/client/target.h. */

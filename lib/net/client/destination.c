@@ -28,7 +28,11 @@ static enum tsm_send_result send_http(struct tsm_destination *d, struct tsm_str 
                                       struct tsm_str rp, struct tsm_str lines, struct tsm_err *err)
 {
     const struct tsm_client_options opt = {
-        .url = d->url, .stop = d->stop, .timeout = d->timeout, .without_ping = true};
+        .url = d->url,
+        .stop = d->stop,
+        .timeout = d->timeout,
+        .total_timeout = d->timeout == TSM_DESTINATION_TIMEOUT ? 0 : d->timeout,
+        .without_ping = true};
     const struct tsm_client_parameter parameters[] = {
         {"db", database}, {"rp", rp}, {"precision", TSM_STR("ns")}};
     const struct tsm_client_request r = {.path = "/write",

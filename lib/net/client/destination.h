@@ -2,7 +2,11 @@
 #ifndef TSM_NET_DESTINATION_H
 #define TSM_NET_DESTINATION_H
 
+#include "base/time.h"
 #include "net/client/client.h"
+
+/* This default counts only while no byte moves. Any other timeout covers the whole request. */
+#define TSM_DESTINATION_TIMEOUT (10 * TSM_SEC)
 
 /* What became of a request. */
 enum tsm_send_result {

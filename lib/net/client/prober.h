@@ -8,6 +8,7 @@
 #define TSM_NET_CLIENT_PROBER_H
 
 #include "net/client/client.h"
+#include "sys/liveness.h"
 
 enum tsm_probe_state {
     TSM_PROBE_ALIVE,   /* the server responds or refuses connections; neither delays a request */
@@ -28,5 +29,10 @@ void tsm_prober_check(struct tsm_prober *p);
 /* Tells the pinging thread to end, without waiting. The thread then clears its result. */
 void tsm_prober_reset(struct tsm_prober *p);
 enum tsm_probe_state tsm_prober_state(const struct tsm_prober *p);
+
+/* The prober keeps the server's last address for all requests. While that is in use, asking for it
+ * starts lookups in the background, which renew it or end its use. */
+struct tsm_last_address tsm_prober_address(struct tsm_prober *p);
+void tsm_prober_set_address(struct tsm_prober *p, const struct tsm_last_address *a);
 
 #endif

@@ -16,7 +16,6 @@
 #include "net/client/destination.h"
 #include "base/banned.h"
 
-#define TIMEOUT (10 * TSM_SEC)
 #define FIRST_PAUSE (TSM_SEC / 4) /* after a failure; it doubles */
 #define LONGEST_PAUSE (2 * TSM_SEC)
 #define SHUNNED (60 * TSM_SEC) /* ANY prefers others to one that has not answered */
@@ -589,7 +588,7 @@ struct tsm_subscribers *tsm_subscribers_new(const struct tsm_subscribers_options
 {
     struct tsm_subscribers *s = tsm_calloc(1, sizeof *s);
     s->opt = *opt;
-    s->opt.timeout = opt->timeout ? opt->timeout : TIMEOUT;
+    s->opt.timeout = opt->timeout ? opt->timeout : TSM_DESTINATION_TIMEOUT;
     pthread_mutex_init(&s->mutex, NULL);
     pthread_cond_init(&s->changed, NULL);
     return s;

@@ -389,7 +389,7 @@ static bool waits(void *taking, int64_t quiet)
     if (w->r->control && fits && (late || quiet > YIELD_AFTER))
         set_yielded(w, true);
     /* An unrepeatable request relies on the client's own ping, which goes to its very address. */
-    return state == TSM_PROBE_SILENT && quiet > PROBE_AFTER && !w->r->once;
+    return state == TSM_PROBE_SILENT && quiet > YIELD_AFTER && !w->r->once;
 }
 
 static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
@@ -428,7 +428,9 @@ static int ask_member(struct tsm_target *t, size_t member, const struct tsm_clie
     pthread_mutex_lock(&t->mutex);
     memcpy(seen, t->seen, sizeof seen);
     memcpy(addressee, t->addressee, sizeof addressee);
+    struct tsm_last_address known = tsm_prober_address(t->members[member].prober), address = known;
     pthread_mutex_unlock(&t->mutex);
+    own.address = addressee[0] ? &address : NULL;
     own.addressee = tsm_str_of(addressee);
     if (!r->index.n && seen[0])
         own.index = tsm_str_of(seen);
@@ -441,11 +443,14 @@ static int ask_member(struct tsm_target *t, size_t member, const struct tsm_clie
         taking.client = c;
         rc = tsm_client_do(c, &own, &a->head, &a->text, err);
         set_yielded(&taking, false);
-        if (a->head.status == 421 || (rc == TSM_EUNKNOWN && !r->hurry)) {
-            pthread_mutex_lock(&t->mutex); /* the member's name may have another address now */
-            close_idle(&t->members[member]);
-            pthread_mutex_unlock(&t->mutex);
-        }
+        pthread_mutex_lock(&t->mutex);
+        if (a->head.status == 421 || (rc == TSM_EUNKNOWN && !r->hurry))
+            close_idle(&t->members[member]); /* its name may have another address now */
+        for (size_t i = 0; i < t->n && a->head.unacknowledged; i++)
+            close_idle(&t->members[i]); /* a firewall forgets all connections at once */
+        if (a->head.status != 421 && memcmp(&known, &address, sizeof known) != 0)
+            tsm_prober_set_address(t->members[member].prober, &address);
+        pthread_mutex_unlock(&t->mutex);
         memcpy(a->index, tsm_client_index(c), sizeof a->index);
         if (rc == TSM_OK)
             note_headers(t, c);
