@@ -18,6 +18,7 @@
 #include "cluster/data_node.h"
 #include "cluster/recovery/folders.h"
 #include "influxql/parser.h"
+#include "pool/waiters.h"
 #include "query/continuous_list.h"
 #include "query/expr/feature.h"
 #include "meta/dense_guard.h"
@@ -580,6 +581,7 @@ int main(int argc, char **argv)
     if (tsm_given(opt.pool_keys))
         setenv("AWS_SHARED_CREDENTIALS_FILE", opt.pool_keys, 1);
     tsm_away_start(&away, opt.common.data, opt.common.pool_cache);
+    tsm_remote_waiters(away.fs.remote)->held_up = tsm_api_held_up;
     int status = is_store() ? run_store(argc, argv) : opt.flush ? flush() : run(argc, argv);
     tsm_away_end(&away);
     folders_release(&folders);

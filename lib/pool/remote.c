@@ -14,6 +14,7 @@
 #include "pool/s3_process.h"
 #include "pool/spill.h"
 #include "pool/store_client.h"
+#include "pool/waiters.h"
 #include "base/banned.h"
 
 enum {
@@ -36,6 +37,7 @@ struct tsm_remote {
     struct tsm_spill *spill;
     struct tsm_silent_stores stores;
     struct tsm_s3_key_cache keys;
+    struct tsm_waiters waiters;
     pthread_mutex_t mutex;   /* guards what follows */
     pthread_cond_t ended;    /* a request has ended */
     struct connection *idle; /* between two requests */
@@ -56,6 +58,7 @@ struct tsm_remote *tsm_remote_new(const struct tsm_remote_options *opt)
     r->opt.profile = opt->profile ? tsm_strdup(opt->profile) : NULL;
     r->opt.pool = opt->pool ? tsm_strdup(opt->pool) : NULL;
     pthread_mutex_init(&r->mutex, NULL);
+    pthread_mutex_init(&r->waiters.mutex, NULL);
     pthread_cond_init(&r->ended, NULL);
     r->spill = tsm_spill_new(opt->fs, r->opt.cache);
     return r;
@@ -77,6 +80,7 @@ void tsm_remote_free(struct tsm_remote *r)
     if (!r)
         return;
     disconnect(r->idle);
+    tsm_waiters_release(&r->waiters);
     tsm_s3_key_cache_release(&r->keys);
     pthread_mutex_destroy(&r->mutex);
     pthread_cond_destroy(&r->ended);
@@ -91,6 +95,11 @@ void tsm_remote_free(struct tsm_remote *r)
 struct tsm_s3_key_cache *tsm_remote_keys(struct tsm_remote *r)
 {
     return &r->keys;
+}
+
+struct tsm_waiters *tsm_remote_waiters(struct tsm_remote *r)
+{
+    return &r->waiters;
 }
 
 void tsm_remote_hold(struct tsm_remote *r)
@@ -354,6 +363,7 @@ static int take(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
     }
     t->at += n;
     t->received += n;
+    atomic_store(&t->r->waiters.heard, tsm_monotonic());
     return TSM_OK;
 }
 
@@ -498,9 +508,16 @@ int tsm_remote_read(struct tsm_remote *r, const struct tsm_remote_wish *w, uint8
     if (!r)
         return tsm_err_set(err, TSM_EAWAY, "is in %.*s, and this program reads no pool", (int)url.n,
                            url.p);
-    if (look_into_cache(r, w, to) || look_into_spill(r, w, to))
+    if (look_into_cache(r, w, to))
         return TSM_OK;
-    int rc = fetch(r, w, to, &local);
+    int rc = tsm_waiters_enter(&r->waiters, &local);
+    if (rc == TSM_OK) {
+        bool found = look_into_spill(r, w, to); /* waits for the fetch of another thread */
+        rc = found ? TSM_OK : fetch(r, w, to, &local);
+        tsm_waiters_leave(&r->waiters);
+        if (found)
+            return TSM_OK;
+    }
     if (rc == TSM_OK)
         return w->is_sound(w->ctx, to)
                    ? TSM_OK
@@ -513,11 +530,17 @@ int tsm_remote_ask(struct tsm_remote *r, struct tsm_str pool, const struct tsm_p
                    struct tsm_buf *answer, struct tsm_err *err)
 {
     struct connection *c;
-    int rc = connect_pool(r, url_of(r, pool), false, &c, err);
+    int rc = tsm_waiters_enter(&r->waiters, err);
     if (rc != TSM_OK)
         return rc;
-    rc = c->pool->ask ? c->pool->ask(c->pool, q, answer, err)
-                      : tsm_err_set(err, TSM_EUSAGE, "the pool answers no questions");
-    give_back(r, c, rc == TSM_EBUSY || rc == TSM_EACCESS);
+    rc = connect_pool(r, url_of(r, pool), false, &c, err);
+    if (rc == TSM_OK) {
+        rc = c->pool->ask ? c->pool->ask(c->pool, q, answer, err)
+                          : tsm_err_set(err, TSM_EUSAGE, "the pool answers no questions");
+        give_back(r, c, rc == TSM_EBUSY || rc == TSM_EACCESS);
+    }
+    if (rc == TSM_OK)
+        atomic_store(&r->waiters.heard, tsm_monotonic());
+    tsm_waiters_leave(&r->waiters);
     return rc;
 }

@@ -66,6 +66,9 @@ int tsm_api_vars_text(const struct tsm_api *api, bool sizes, struct tsm_buf *out
 /* As tsm_query_options.stats, with the API as its context. */
 int tsm_api_stats(void *api, struct tsm_str module, bool diagnostics, struct tsm_sink *sink,
                   struct tsm_err *err);
+/* For tsm_waiters.held_up: a query frees its place while a pool holds it up. */
+struct tsm_account;
+void tsm_api_held_up(struct tsm_account *query, bool held);
 unsigned tsm_api_port(const struct tsm_api *api);
 /* As tsm_http_stop(); then frees. */
 void tsm_api_stop(struct tsm_api *api, int64_t grace);

@@ -411,6 +411,14 @@ static void yield_place(void *request, bool waits)
         tsm_workers_return(r->pool, &r->job);
 }
 
+void tsm_api_held_up(struct tsm_account *query, bool held)
+{
+    const struct tsm_query_control *control = query->ended_ctx; /* by tsm_control_ends() */
+    struct tsm_request *r = control && control->yield == yield_place ? control->yield_ctx : NULL;
+    if (r)
+        (held ? tsm_workers_yield : tsm_workers_resume)(r->pool, &r->job);
+}
+
 void tsm_call_enter_query(struct tsm_request *r)
 {
     const struct tsm_api_options *opt = tsm_call(r)->opt;

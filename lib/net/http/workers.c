@@ -149,6 +149,7 @@ bool tsm_workers_run(struct tsm_workers *p, struct tsm_work *job)
     struct client *c = &p->clients[job->slot];
     bool fits = !p->stopping && p->queued < p->opt.queue && c->queued * QUEUE_SHARE < p->opt.queue;
     if (fits) {
+        job->waits = 0;
         job->next = NULL;
         *(c->first ? &c->last->next : &c->first) = job;
         c->last = job;
@@ -160,10 +161,11 @@ bool tsm_workers_run(struct tsm_workers *p, struct tsm_work *job)
     return fits;
 }
 
-void tsm_workers_yield(struct tsm_workers *p, const struct tsm_work *job)
+void tsm_workers_yield(struct tsm_workers *p, struct tsm_work *job)
 {
     pthread_mutex_lock(&p->mutex);
-    change_running(p, job->slot, -1);
+    if (!job->waits++)
+        change_running(p, job->slot, -1);
     offer_place(p);
     pthread_mutex_unlock(&p->mutex);
 }
@@ -189,11 +191,20 @@ void tsm_workers_return(struct tsm_workers *p, struct tsm_work *job)
     if (*at)
         *at = job->next;
     p->returning++;
-    while (p->running >= p->opt.places && !job->ended(job))
+    while (job->waits == 1 && p->running >= p->opt.places && !job->ended(job))
         tsm_cond_wait_for(&p->place, &p->mutex, LOOK_AGAIN);
     p->returning--;
-    change_running(p, job->slot, 1);
+    if (!--job->waits)
+        change_running(p, job->slot, 1);
     offer_place(p); /* there may be more */
+    pthread_mutex_unlock(&p->mutex);
+}
+
+void tsm_workers_resume(struct tsm_workers *p, struct tsm_work *job)
+{
+    pthread_mutex_lock(&p->mutex);
+    if (!--job->waits)
+        change_running(p, job->slot, 1);
     pthread_mutex_unlock(&p->mutex);
 }
 

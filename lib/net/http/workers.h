@@ -24,7 +24,8 @@ struct tsm_work {
     bool (*ended)(struct tsm_work *job);
     /* The pool's: */
     struct tsm_work *next;
-    unsigned slot; /* of the client */
+    unsigned slot;  /* of the client */
+    unsigned waits; /* under way, in any of its threads; it has a place if there is none */
 };
 
 struct tsm_workers_options {
@@ -49,10 +50,12 @@ bool tsm_workers_run(struct tsm_workers *p, struct tsm_work *job);
  * clients and others have work, the job that has waited for the longest is ended (job->end). */
 void tsm_workers_leave(struct tsm_workers *p, struct tsm_work *job);
 /* The same before the job waits for another server. Such a job is never ended for its thread. */
-void tsm_workers_yield(struct tsm_workers *p, const struct tsm_work *job);
+void tsm_workers_yield(struct tsm_workers *p, struct tsm_work *job);
 /* Called by the job afterwards: waits until there is a place again, or until the job has been
  * ended. */
 void tsm_workers_return(struct tsm_workers *p, struct tsm_work *job);
+/* The same for a job that may hold locks: it goes on at once, even if no place is free. */
+void tsm_workers_resume(struct tsm_workers *p, struct tsm_work *job);
 
 /* Waits for the threads. Nobody may add jobs any more. NULL is allowed. */
 void tsm_workers_free(struct tsm_workers *p);
