@@ -17,7 +17,6 @@ import subprocess
 import sys
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
                 os.path.join(os.path.dirname(os.path.abspath(__file__)), "../interop")]
@@ -45,9 +44,9 @@ def three_nodes(data=None):
 
 # ---- ingest -------------------------------------------------------------------------------------
 
-def load(node, path):
+def load(node, path, clients=8):
     return json.loads(run([os.path.join(BENCH, "load"), "http://127.0.0.1:%d/write?db=bench" % node.port, path,
-                           "--clients", "8", "--batch", "1000"], timeout=1800).out)
+                           "--clients", str(clients), "--batch", "1000"], timeout=1800).out)
 
 
 def measure_load(nodes, door, path):
@@ -153,12 +152,14 @@ def measure_pauses(results):
 
 
 def measure_steady(results, path):
-    """The same rows again and again, with 8 clients at each member."""
+    """The same rows again and again, by 32 clients, through each member in turn."""
     duration, rows, slow = int(os.environ.get("STEADY_SECONDS", "600")), 0, 0
-    with three_nodes() as group, ThreadPoolExecutor(3) as pool:
+    with three_nodes() as group:
         term, start = group.leader().status()["term"], time.monotonic()
         while time.monotonic() - start < duration:
-            rows += DEVICES * ROWS * len(list(pool.map(load, group.nodes, [path] * 3)))
+            for node in group.nodes:
+                load(node, path, 32)
+                rows += DEVICES * ROWS
             slow += "its disk is slow" in str(group.leader().status())
         took, elections = time.monotonic() - start, group.leader().status()["term"] - term
     results.figures["steady"] = {"seconds": took, "rows": rows, "elections": elections}
