@@ -641,3 +641,52 @@ drop_first_shard() {
     cluster move x.m 1
     [ "$(stored 0)" = 6000 ]
 }
+
+# figure N NAME
+figure() {
+    curl -fsS "$(url "$1")/metrics" | awk -v name="tsm_http_$2" '$1 == name {print $2}'
+}
+
+# crowd FORMAT: 200 writes wait at the proxy. The format makes a line of a number.
+crowd() {
+    seq -f "next\nurl $(url 2)/write?db=x\nfail\ndata \"$1\"" 200 | sed 's/\\n/\n/g' |
+        tail -n +2 >crowd
+    curl -sS -Z --parallel-immediate --parallel-max 200 -K crowd 3>&- &
+    pids[8]=$!
+    all_wait() { [ "$(figure 2 writes_active)" = 200 ]; }
+    wait_until all_wait
+}
+
+# crowd_passes BEFORE: all is stored, after fewer requests to node 0 than there were writes.
+crowd_passes() {
+    wait "${pids[8]}"
+    unset 'pids[8]'
+    [ $(($(figure 0 requests_total) - $(figure 0 write_requests_total) - $1)) -lt 150 ]
+    must 2 'SELECT count(w) FROM /./'
+    [ "$(jq '[.results[0].series[].values[0][1]] | add' body)" = 200 ]
+}
+
+@test "the writes that a move has held share their request for the map" {
+    two_groups
+    put 204 2 '' 'm v=1 1'
+    begin move x.m 1
+    advance_until says 'are copied'
+    kill -CONT "${pids[9]}" # the next request closes the measurement
+    is_held
+    must 2 'CREATE DATABASE y' # so the proxy knows that
+    crowd 'm w=1 %.0f'
+    kill -STOP "${pids[2]}"
+    ends 0
+    before=$(figure 0 requests_total)
+    kill -CONT "${pids[2]}"
+    crowd_passes "$before"
+}
+
+@test "writes that wait for new measurements share their request for the map" {
+    two_groups
+    before=$(figure 0 requests_total)
+    kill -STOP "${pids[0]}"
+    crowd 'new%.0f w=1 1'
+    kill -CONT "${pids[0]}"
+    crowd_passes "$before"
+}
