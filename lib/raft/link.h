@@ -5,16 +5,25 @@
 #include <openssl/ssl.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/socket.h>
 
 #include "base/err.h"
 
 enum { TSM_LINK_SILENCE_MS = 5000 }; /* heartbeats come far oftener */
 
-/* "HOST:PORT", "[HOST]:PORT" or ":PORT". Gives a descriptor, or -1. */
-int tsm_link_connect(const char *address);
+struct tsm_link_place {
+    struct sockaddr_storage address;
+    socklen_t len; /* 0: there is none */
+};
+
+/* "HOST:PORT", "[HOST]:PORT" or ":PORT". Gives a descriptor, or -1. *last is tried if the name
+ * does not resolve, and is set to the address that was reached. */
+int tsm_link_connect(const char *address, struct tsm_link_place *last);
 void tsm_link_set_options(int fd); /* of a connection that was accepted */
 /* A send or a receive that takes longer fails; at first that is TSM_LINK_SILENCE_MS. */
 void tsm_link_set_patience(int fd, unsigned ms);
+/* The connection fails if bytes stay unacknowledged, or the receiver takes none, for so long. */
+void tsm_link_set_lost(int fd, unsigned ms);
 /* Makes a connection fail if the other machine vanishes while nothing is being sent. */
 void tsm_link_keep_alive(int fd);
 

@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/num.h"
 #include "base/pack.h"
 #include "base/banned.h"
 
@@ -270,4 +271,57 @@ int tsm_raft_message_decode(const uint8_t *p, size_t len, struct tsm_raft_run *e
     m->core.append_entries.n_entries = (unsigned)entries->n;
     m->entries = entries->entries;
     return rc;
+}
+
+/* ---- order and batches ---- */
+
+bool tsm_raft_is_pulse(const struct raft_message *m)
+{
+    const struct raft_append_entries *a = &m->append_entries;
+    return m->type == RAFT_APPEND_ENTRIES && !a->prev_log_index && !a->leader_commit &&
+           !a->n_entries;
+}
+
+bool tsm_raft_is_bulk(const struct raft_message *m)
+{
+    return (has_entries(m) && !tsm_raft_is_pulse(m)) || m->type == RAFT_INSTALL_SNAPSHOT ||
+           m->type == RAFT_TIMEOUT_NOW;
+}
+
+/* A leader's log only grows during its term, so its messages agree where they overlap. */
+static bool continues(const struct tsm_raft_message *m, const struct tsm_raft_message *next)
+{
+    const struct raft_append_entries *a = &m->core.append_entries, *b = &next->core.append_entries;
+    return next->cluster == m->cluster && next->to == m->to && b->term == a->term &&
+           (m->core.type == TSM_RAFT_FORWARD ||
+            (next->from == m->from && b->prev_log_index >= a->prev_log_index &&
+             b->prev_log_index - a->prev_log_index <= a->n_entries));
+}
+
+void tsm_raft_message_gather(struct tsm_raft_message *m, struct tsm_raft_run *entries,
+                             struct tsm_raft_letter *later, size_t most)
+{
+    struct tsm_raft_message next;
+    struct raft_append_entries *a = &m->core.append_entries, *b = &next.core.append_entries;
+    struct tsm_raft_run more = {0};
+    size_t bytes = tsm_raft_segment_bytes(entries->entries, entries->n);
+    for (; later && entries->n && bytes < most; later = later->next) {
+        struct tsm_buf *letter = &later->message;
+        if (!tsm_raft_message_peek(tsm_buf_view(letter), &next) || next.core.type != m->core.type ||
+            tsm_raft_is_pulse(&next.core))
+            continue;
+        if (!continues(m, &next) ||
+            tsm_raft_message_decode(letter->data, letter->len, &more, &next, NULL) != TSM_OK)
+            break;
+        size_t known = a->prev_log_index + entries->n - b->prev_log_index;
+        TSM_GROW(entries->entries, entries->n + more.n, entries->cap);
+        for (size_t i = m->core.type == TSM_RAFT_FORWARD ? 0 : known; i < more.n; i++)
+            entries->entries[entries->n++] = more.entries[i];
+        m->entries = entries->entries;
+        a->n_entries = (unsigned)entries->n;
+        a->leader_commit = tsm_max_u64(a->leader_commit, b->leader_commit);
+        bytes += letter->len;
+        letter->len = 0;
+    }
+    tsm_raft_run_release(&more);
 }

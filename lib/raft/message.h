@@ -69,4 +69,19 @@ bool tsm_raft_message_peek(struct tsm_str message, struct tsm_raft_message *m);
 int tsm_raft_message_decode(const uint8_t *p, size_t len, struct tsm_raft_run *entries,
                             struct tsm_raft_message *m, struct tsm_err *err);
 
+/* A pulse is a heartbeat that names no entry, so any log accepts it. It may overtake entries. */
+bool tsm_raft_is_pulse(const struct raft_message *m);
+/* Whether a message can be large, or must stay in order with those that can. */
+bool tsm_raft_is_bulk(const struct raft_message *m);
+
+struct tsm_raft_letter {
+    struct tsm_raft_letter *next;
+    struct tsm_buf message;
+};
+
+/* Adds to the decoded message m the entries of later ones that continue it, until it has about
+ * `most` bytes. Those letters get the length 0, but their memory still holds the entries. */
+void tsm_raft_message_gather(struct tsm_raft_message *m, struct tsm_raft_run *entries,
+                             struct tsm_raft_letter *later, size_t most);
+
 #endif

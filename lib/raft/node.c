@@ -199,6 +199,8 @@ static void propose_batch(struct tsm_raft_node *n, size_t count)
 {
     struct tsm_replica_state st = tsm_replica_state(n->replica);
     pthread_mutex_lock(&n->mutex);
+    if (st.leads && n->leads && st.term == n->status.term)
+        publish(n); /* What this turn has committed does not wait for the next fsync. */
     if (!tsm_raft_pending_is_open(&n->pending, &st))
         tsm_raft_queue_return(&n->waiting, &n->writing);
     else if (!st.leads) /* with the mutex: who gets a proposal back may free it */
@@ -431,7 +433,8 @@ static int receive_all(struct tsm_raft_node *n, struct tsm_raft_letter *l, struc
     for (struct tsm_raft_letter *next; l; l = next) {
         next = l->next;
         if (n && rc == TSM_OK)
-            rc = tsm_replica_receive(n->replica, tsm_raft_now_ms(), tsm_buf_view(&l->message), err);
+            rc = tsm_replica_receive(n->replica, tsm_raft_now_ms(), tsm_buf_view(&l->message), next,
+                                     err);
         tsm_buf_release(&l->message);
         tsm_free(l);
     }
@@ -735,6 +738,7 @@ int tsm_raft_open(const struct tsm_raft_options *opt, struct tsm_raft_node **out
                                            .self = tsm_raft_own_ids,
                                            .is_at = tsm_raft_is_at,
                                            .hears = tsm_raft_hears,
+                                           .crawls = &n->pending.crawls,
                                            .log = on_trouble,
                                            .ctx = n};
     int rc = opt->identity ? tsm_raft_peers_open(&peers, &n->peers, err) : TSM_OK;

@@ -14,11 +14,6 @@
 
 enum { TSM_RAFT_BATCH = 1024 /* entries in a write */, TSM_RAFT_THREADS = 3 };
 
-struct tsm_raft_letter {
-    struct tsm_raft_letter *next;
-    struct tsm_buf message;
-};
-
 /* A checkpoint that the leader has sent to this member, which is too far behind. */
 struct tsm_raft_offer {
     enum {

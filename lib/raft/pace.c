@@ -26,14 +26,20 @@ unsigned tsm_pace_allow(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
         p->ready = false;
         n = stuck ? 1 : n;
     }
-    p->sent = a->prev_log_index + n;
     return n;
+}
+
+void tsm_pace_on_send(struct tsm_raft_pace *p, uint64_t index)
+{
+    p->sent = index;
+    p->lost = false;
 }
 
 bool tsm_pace_on_response(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                           const struct raft_append_entries_result *a)
 {
     p->ready = a->capacity != TSM_RAFT_NO_ROOM;
+    p->lost |= a->rejected || !p->ready;
     if (!p->ready) {
         p->match = match;
         p->wait = 0;

@@ -1,7 +1,8 @@
 /*
  * raft/pace.h: how a leader treats a member that does not store the entries it is sent.
  *
- * libraft repeats all unacknowledged entries with each heartbeat. Here they are repeated once.
+ * libraft repeats all unacknowledged entries with each heartbeat. Here they count as on their way
+ * until the member rejects a message that followed them. Only then are they repeated, and once.
  * Until the member makes progress it then gets heartbeats, and single entries at growing intervals
  * if it responds and has room. A lost entry is harmless, so none of this concerns safety.
  */
@@ -18,6 +19,7 @@ struct tsm_raft_pace {
     uint64_t sent;  /* the index of the entry that was sent last */
     uint64_t match; /* the member's acknowledged index at the last retransmission */
     uint64_t repeat_at, wait;
+    bool lost;  /* true if the member has rejected something since entries were last sent */
     bool ready; /* true if the member responded since the last resend, and has disk space */
     uint64_t denies_since; /* since when the member rejects entries that it acknowledged, or 0 */
 };
@@ -26,6 +28,8 @@ struct tsm_raft_pace {
  * to a follower that has made no progress. `match` is the follower's last acknowledged index. */
 unsigned tsm_pace_allow(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                         const struct raft_append_entries *a);
+/* Records that entries or a checkpoint were sent, up to this index. */
+void tsm_pace_on_send(struct tsm_raft_pace *p, uint64_t index);
 /* Records a response. Returns true if the member has lost entries that it had acknowledged. */
 bool tsm_pace_on_response(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                           const struct raft_append_entries_result *a);

@@ -1,8 +1,9 @@
 /*
  * raft/peers.c: connections between members.
  *
- * For each address that something is sent to there is a thread with a queue and a connection. One
- * thread accepts connections, and each of those has a thread that reads.
+ * Each address that something is sent to has two targets, one of them for bulk messages. A target
+ * is a thread with a queue and a connection. One thread accepts connections, and each of those has
+ * a thread that reads.
  *
  * A connection brings messages, or questions. A question is "tsmkitq1", 4 bytes length, and its
  * text. The answer comes in pieces, each with 4 bytes length in front. A piece of length 0 is the
@@ -33,13 +34,15 @@ enum {
     QUEUE_MB = 64,
     RETRY_MS = 200,
     NEWS_MS = 60000, /* a refusal after so long without one is logged again */
-    READERS = 64,    /* connections from others at once */
+    READERS = 96,    /* connections from others at once */
     QUESTION_MOST = 1 << 16,
     PIECE_MOST = 1 << 20,
     ANSWER_MS = 60000,  /* who answers reads its disk, and who asks writes to its own */
     DOUBLINGS_MOST = 4, /* of that time */
     PROBES = 5,
-    CHECK_MS = 2000, /* between two checks of who is at the other end */
+    CHECK_MS = 2000,  /* between two checks of who is at the other end */
+    SLICE = 64 << 10, /* the bytes of a message that count as progress, */
+    CRAWL_MS = 100,   /* once it has taken so long */
 };
 
 static const char QUESTION[] = "tsmkitq1"; /* as a message it would be too long */
@@ -56,6 +59,10 @@ struct target {
     struct target *next;
     struct tsm_raft_peers *peers;
     char *address;
+    bool bulk;
+    bool checked; /* messages name a member, so a wrong node at the address is noticed */
+    struct tsm_link_place reached;
+    int64_t sent_at; /* monotonic */
     struct tsm_job thread;
     pthread_cond_t work;
     struct letter *first, **last;
@@ -86,6 +93,7 @@ struct tsm_raft_peers {
     bool (*hears)(void *ctx, uint64_t member);
     void (*log)(void *ctx, const char *message);
     void *ctx;
+    atomic_bool *crawls;
     struct tsm_identity *identity;
     struct tsm_sockets listener;
     struct tsm_job acceptor;
@@ -120,6 +128,7 @@ static void free_letter(struct target *t, struct letter *l)
 {
     pthread_mutex_lock(&t->peers->mutex);
     t->bytes -= l->len;
+    t->sent_at = tsm_monotonic();
     pthread_mutex_unlock(&t->peers->mutex);
     tsm_free(l);
 }
@@ -137,11 +146,25 @@ static bool note_socket(struct tsm_raft_peers *p, int *place, int fd)
     return !closing;
 }
 
-static SSL *open_connection(struct tsm_raft_peers *p, const char *address, int *place)
+static int connect_target(struct target *t)
 {
+    pthread_mutex_lock(&t->peers->mutex);
+    struct tsm_link_place last = t->checked ? t->reached : (struct tsm_link_place){0};
+    pthread_mutex_unlock(&t->peers->mutex);
+    int fd = tsm_link_connect(t->address, &last);
+    pthread_mutex_lock(&t->peers->mutex);
+    if (fd >= 0)
+        t->reached = last;
+    pthread_mutex_unlock(&t->peers->mutex);
+    return fd;
+}
+
+static SSL *open_connection(struct target *t, int *place)
+{
+    struct tsm_raft_peers *p = t->peers;
     SSL *ssl = NULL;
     for (unsigned i = 0, tries = tsm_identity_tries(p->identity); i < tries && !ssl; i++) {
-        int fd = tsm_link_connect(address);
+        int fd = connect_target(t);
         if (fd < 0)
             return NULL;
         bool open = note_socket(p, place, fd);
@@ -172,7 +195,7 @@ static void tell_refusal(struct target *t)
 {
     const char *cause = tsm_identity_refusal();
     struct tsm_buf text = {0};
-    if (!cause || !t->peers->log)
+    if (!cause || !t->peers->log || t->bulk)
         return;
     if (cause != t->refusal || tsm_monotonic() - t->refused_at > NEWS_MS * TSM_MSEC) {
         tsm_buf_printf(&text,
@@ -206,6 +229,23 @@ static bool is_unanswered(struct tsm_raft_peers *p, const struct letter *l, int6
            !p->hears(p->ctx, m.to);
 }
 
+static void note_progress(const struct tsm_raft_peers *p, int64_t began)
+{
+    if (p->crawls && tsm_monotonic() - began > CRAWL_MS * TSM_MSEC)
+        atomic_store(p->crawls, true);
+}
+
+static bool write_letter(const struct tsm_raft_peers *p, SSL *ssl, const struct letter *l)
+{
+    int64_t began = tsm_monotonic();
+    for (size_t at = 0; at < l->len; at += SLICE) {
+        if (!tsm_link_write(ssl, l->bytes + at, l->len - at < SLICE ? l->len - at : SLICE))
+            return false;
+        note_progress(p, began);
+    }
+    return true;
+}
+
 /* What cannot be sent is lost: raft says it again, or something newer. */
 static void *send_main(void *arg)
 {
@@ -220,12 +260,12 @@ static void *send_main(void *arg)
             ssl = NULL;
         }
         if (!ssl && tsm_monotonic() >= tried_at + RETRY_MS * TSM_MSEC) {
-            ssl = open_connection(t->peers, t->address, &t->fd);
+            ssl = open_connection(t, &t->fd);
             if (!ssl)
                 tell_refusal(t);
             tried_at = tsm_monotonic();
         }
-        if (ssl && !tsm_link_write(ssl, l->bytes, l->len)) {
+        if (ssl && !write_letter(t->peers, ssl, l)) {
             read_last_words(t, ssl);
             end_connection(t->peers, ssl, &t->fd);
             ssl = NULL;
@@ -237,15 +277,16 @@ static void *send_main(void *arg)
     return NULL;
 }
 
-static struct target *find_target(struct tsm_raft_peers *p, const char *address)
+static struct target *find_target(struct tsm_raft_peers *p, const char *address, bool bulk)
 {
     struct target *t = p->targets;
-    while (t && strcmp(t->address, address) != 0)
+    while (t && (t->bulk != bulk || strcmp(t->address, address) != 0))
         t = t->next;
     if (t)
         return t;
     t = tsm_calloc(1, sizeof *t);
     t->peers = p;
+    t->bulk = bulk;
     t->address = tsm_strdup(address);
     t->last = &t->first;
     t->fd = t->asking = t->probing = -1;
@@ -262,6 +303,20 @@ static struct target *find_target(struct tsm_raft_peers *p, const char *address)
     return t;
 }
 
+/* An idle bulk connection gets a report now and then, as the receiver closes a silent one. */
+static struct target *choose_target(struct tsm_raft_peers *p, const char *address,
+                                    struct tsm_str message)
+{
+    struct tsm_raft_message m;
+    bool bulk = tsm_raft_message_peek(message, &m) && tsm_raft_is_bulk(&m.core);
+    struct target *t = m.core.type == TSM_RAFT_REPORT ? find_target(p, address, true) : NULL;
+    if (!t || t->bytes || tsm_monotonic() - t->sent_at < CHECK_MS * TSM_MSEC)
+        t = find_target(p, address, bulk);
+    if (t && m.to)
+        t->checked = true;
+    return t;
+}
+
 void tsm_raft_peers_send(struct tsm_raft_peers *p, const char *address, struct tsm_str message)
 {
     struct letter *l = tsm_alloc(sizeof *l + message.n);
@@ -269,7 +324,7 @@ void tsm_raft_peers_send(struct tsm_raft_peers *p, const char *address, struct t
     l->len = message.n;
     memcpy(l->bytes, message.p, message.n);
     pthread_mutex_lock(&p->mutex);
-    struct target *t = p->closing ? NULL : find_target(p, address);
+    struct target *t = p->closing ? NULL : choose_target(p, address, message);
     if (t && (t->bytes == 0 || t->bytes + l->len <= p->queue_bytes)) {
         t->bytes += l->len;
         *t->last = l;
@@ -315,6 +370,7 @@ static bool answer_question(struct tsm_raft_peers *p, SSL *ssl, struct tsm_buf *
     size_t n = tsm_get_be32(question->data + sizeof QUESTION - 1);
     struct tsm_raft_answer answer = {.ssl = ssl};
     tsm_link_set_patience(SSL_get_fd(ssl), ANSWER_MS);
+    tsm_link_set_lost(SSL_get_fd(ssl), ANSWER_MS);
     if (n > QUESTION_MOST || !tsm_link_read(ssl, tsm_buf_room(question, n), n))
         return false;
     struct tsm_str text = tsm_str((const char *)question->data + question->len, n);
@@ -340,9 +396,11 @@ static bool read_message(struct tsm_raft_peers *p, SSL *ssl, struct tsm_buf *out
             return false;
     }
     size_t size = tsm_raft_message_size(out->data);
-    while (out->len < size) {
+    for (int64_t began = tsm_monotonic(); out->len < size; note_progress(p, began)) {
         size_t n = size - out->len < STEP ? size - out->len : STEP;
-        if (!tsm_link_read(ssl, tsm_buf_room(out, n), n))
+        uint8_t *to = tsm_buf_room(out, n);
+        n = n < SLICE ? n : SLICE;
+        if (!tsm_link_read(ssl, to, n))
             return false;
         out->len += n;
     }
@@ -448,7 +506,7 @@ static bool answers_probe(struct target *t)
     int64_t until = tsm_monotonic() + TSM_LINK_SILENCE_MS * TSM_MSEC;
     SSL *ssl = NULL;
     for (int tries = 0; !ssl && tries < PROBES && tsm_monotonic() < until; tries++)
-        ssl = open_connection(t->peers, t->address, &t->probing);
+        ssl = open_connection(t, &t->probing);
     if (!ssl)
         return false;
     end_connection(t->peers, ssl, &t->probing);
@@ -491,7 +549,7 @@ static bool call(struct target *t, struct tsm_buf *piece)
     if (t->line && !has_ended(t->peers, t->line))
         return true;
     hang_up(t);
-    t->line = open_connection(t->peers, t->address, &t->asking);
+    t->line = open_connection(t, &t->asking);
     if (t->line)
         tsm_link_keep_alive(SSL_get_fd(t->line));
     return t->line && (!t->peers->self || reaches_member(t, piece));
@@ -519,7 +577,7 @@ int tsm_raft_peers_ask(struct tsm_raft_peers *p, const char *address, struct tsm
     size_t n = 0;
     int rc = TSM_OK;
     pthread_mutex_lock(&p->mutex);
-    struct target *t = p->closing ? NULL : find_target(p, address);
+    struct target *t = p->closing ? NULL : find_target(p, address, false);
     pthread_mutex_unlock(&p->mutex);
     if (!t)
         return tsm_err_set(err, TSM_EIO, "cannot connect to %s", address);
@@ -568,6 +626,7 @@ int tsm_raft_peers_open(const struct tsm_raft_peers_options *opt, struct tsm_raf
     p->is_at = opt->is_at;
     p->hears = opt->hears;
     p->ctx = opt->ctx;
+    p->crawls = opt->crawls;
     for (size_t i = 0; i < READERS; i++)
         p->readers[i] = (struct reader){.peers = p, .fd = -1};
     pthread_mutex_init(&p->mutex, NULL);

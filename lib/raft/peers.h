@@ -6,10 +6,15 @@
  * (raft/message.h) are lost when a connection ends or its queue is full, and never doubled. The
  * process ignores SIGPIPE.
  *
+ * Bulk messages have a connection of their own, so the others overtake them.
+ *
  * A name may lead to the wrong node. Such a connection is closed, and the name is resolved again.
+ * While a member's name does not resolve, its last address is used.
  */
 #ifndef TSM_RAFT_PEERS_H
 #define TSM_RAFT_PEERS_H
+
+#include <stdatomic.h>
 
 #include "raft/identity.h"
 
@@ -41,6 +46,8 @@ struct tsm_raft_peers_options {
     /* A handshake was refused; once for each address and cause. By any thread. May be NULL. */
     void (*log)(void *ctx, const char *message);
     void *ctx;
+    /* Set whenever a message that is slow to send or receive makes progress. May be NULL. */
+    atomic_bool *crawls;
 };
 
 /* TSM_EUSAGE: an address that cannot be. TSM_EIO: nobody can listen there. */

@@ -3,12 +3,16 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/num.h"
 #include "base/banned.h"
 
 enum {
     MESSAGE_BYTES = 4 << 20, /* of entries in a message, unless one alone has more */
     AGAIN_MS = 1000,         /* after so long they are sent again */
     ANSWER_MS = 10000,       /* after so long they get an answer */
+    BYTES_PER_MS = 64,       /* a large one gets more time to leave the buffers of a narrow link, */
+    BUFFERED_MS = 4000,      /* but at most so much */
+    CRAWL_MS = 60000, /* the slow messages may be others, so this long a wait ends with a resend */
 };
 
 /* ---- queues ---- */
@@ -196,11 +200,20 @@ void tsm_raft_pending_drop(struct tsm_raft_pending *p, uint64_t committed,
     begin_session(p);
 }
 
+static uint64_t resend_time(const struct tsm_raft_pending *p)
+{
+    uint64_t calm = tsm_min_u64(p->crawled_at + AGAIN_MS, p->again + CRAWL_MS);
+    return tsm_max_u64(p->again, calm) +
+           tsm_min_u64(p->queue.first->len / BYTES_PER_MS, BUFFERED_MS);
+}
+
 void tsm_raft_pending_look(struct tsm_raft_pending *p, struct tsm_replica *r, uint64_t now,
                            uint64_t given, struct tsm_raft_queue *unknown)
 {
     struct tsm_replica_state st = tsm_replica_state(r);
     const struct tsm_raft_proposal *first = p->queue.first;
+    if (atomic_exchange(&p->crawls, false) && st.leader)
+        p->since = p->crawled_at = now;
     if (!first || p->moved)
         p->committed = st.committed;
     if (!first || p->moved || given < p->committed) {
@@ -208,7 +221,7 @@ void tsm_raft_pending_look(struct tsm_raft_pending *p, struct tsm_replica *r, ui
         p->again = now + AGAIN_MS;
     } else if (now - p->since >= ANSWER_MS) {
         tsm_raft_pending_drop(p, st.committed, unknown);
-    } else if (now >= p->again && first->index == 0 && p->term == st.term) {
+    } else if (now >= resend_time(p) && first->index == 0 && p->term == st.term) {
         send_from(p, r, first);
         p->again = now + AGAIN_MS;
     }

@@ -40,7 +40,9 @@ struct tsm_raft_pending {
     size_t nleads; /* all there were; the array has the last ones */
     /* Since when nothing has come out, what was committed then, and when to send again (ms): */
     uint64_t since, committed, again;
-    bool moved; /* something has come out since the last look */
+    bool moved;         /* something has come out since the last look */
+    atomic_bool crawls; /* a slow message has made progress since then; any thread sets it */
+    uint64_t crawled_at;
 };
 /* session: random, another one at each start. */
 void tsm_raft_pending_init(struct tsm_raft_pending *p, uint64_t session);
@@ -72,7 +74,8 @@ bool tsm_raft_pending_is_ours(const struct tsm_raft_pending *p, const struct tsm
 void tsm_raft_pending_drop(struct tsm_raft_pending *p, uint64_t committed,
                            struct tsm_raft_queue *unknown);
 /* To be called several times a second. Sends again what the leader seems not to have got. What has
- * no outcome for 10 seconds is dropped. given: index of the last entry that has come out. */
+ * no outcome for 10 seconds is dropped. Both wait while a slow message makes progress.
+ * given: index of the last entry that has come out. */
 void tsm_raft_pending_look(struct tsm_raft_pending *p, struct tsm_replica *r, uint64_t now,
                            uint64_t given, struct tsm_raft_queue *unknown);
 

@@ -21,10 +21,9 @@ static_assert(RAFT_VERSION_NUMBER == 2201, "raft/replica.c is written for libraf
 enum {
     ELECTION_MS = 1000,
     HEARTBEAT_MS = 100,
-    /* A checkpoint that was lost on its way is sent again after so long, and so is one that a
-     * member still works on: it passes over it. */
+    /* A checkpoint that was lost on its way is sent again after so long at the latest. */
     INSTALL_MS = 5000,
-    INFLIGHT = 256,            /* entries on their way to a member */
+    INFLIGHT = 16384,          /* entries on their way to a member */
     INFLIGHT_BYTES = 16 << 20, /* of them, about */
     MESSAGE_BYTES = 4 << 20,   /* of entries in a message, unless one alone has more */
 };
@@ -52,45 +51,6 @@ static int write_entries(struct tsm_replica *r, const struct raft_update *u, str
 }
 
 /* ---- members that cannot follow ---- */
-
-/* NULL: this member does not lead, or the group has no such member. */
-static struct tsm_replica_follower *find_follower(struct tsm_replica *r, uint64_t id,
-                                                  raft_index *match)
-{
-    const struct raft_configuration *c = &r->core.configuration;
-    for (unsigned i = 0; i < c->n && i < TSM_RAFT_MEMBERS_MOST; i++) {
-        struct tsm_replica_follower *f = &r->followers[i];
-        if (c->servers[i].id != id || raft_match_index(&r->core, id, match) != 0)
-            continue;
-        if (f->id != id || f->term != raft_current_term(&r->core))
-            *f = (struct tsm_replica_follower){.id = id, .term = raft_current_term(&r->core)};
-        return f;
-    }
-    return NULL;
-}
-
-static void back_off(struct tsm_replica *r, struct raft_message *m)
-{
-    raft_index match;
-    struct tsm_replica_follower *f = find_follower(r, m->server_id, &match);
-    if (f && m->append_entries.n_entries)
-        m->append_entries.n_entries = tsm_pace_allow(&f->pace, r->now, match, &m->append_entries);
-}
-
-static void hear_follower(struct tsm_replica *r, const struct raft_message *m)
-{
-    raft_index match;
-    struct tsm_replica_follower *f = find_follower(r, m->server_id, &match);
-    if (!f || m->append_entries_result.term != f->term)
-        return;
-    f->answered_at = r->now;
-    if (!tsm_pace_on_response(&f->pace, r->now, match, &m->append_entries_result))
-        return;
-    tsm_libraft_forget_progress(&r->core, m->server_id);
-    *f = (struct tsm_replica_follower){0};
-    if (r->rolled_back)
-        r->rolled_back(r->ctx, m->server_address);
-}
 
 void tsm_replica_hear_commit(struct tsm_replica *r, uint64_t index)
 {
@@ -180,13 +140,9 @@ static int find_entries(struct tsm_replica *r, const struct raft_update *u, uint
 
 /* libraft counts the entries on their way to a member, not their bytes. More than the queue for
  * that member takes would be lost, and sent again and again. */
-static void limit_inflight(struct tsm_replica *r)
+static bool is_window_full(const struct tsm_replica *r, uint64_t match, uint64_t sent)
 {
-    size_t bytes = 1;
-    for (size_t i = 0; i < r->read.n; i++)
-        bytes += r->read.entries[i].len;
-    size_t fit = INFLIGHT_BYTES / bytes * r->read.n + 1;
-    raft_set_max_inflight_entries(&r->core, fit < INFLIGHT ? (unsigned)fit : INFLIGHT);
+    return tsm_raft_log_bytes(r->log, match) >= tsm_raft_log_bytes(r->log, sent) + INFLIGHT_BYTES;
 }
 
 /* What libraft takes for one message goes as several when it is large. */
@@ -194,18 +150,26 @@ static int send_entries(struct tsm_replica *r, const struct raft_update *u,
                         struct tsm_raft_message *m, struct tsm_err *err)
 {
     struct raft_append_entries *a = &m->core.append_entries;
+    raft_index match = a->prev_log_index;
+    struct tsm_replica_follower *f = tsm_replica_follower(r, m->core.server_id, &match);
+    size_t left = a->n_entries;
     int rc = TSM_OK;
-    for (size_t left = a->n_entries; left && rc == TSM_OK; left -= a->n_entries) {
+    a->n_entries = 0;
+    for (; left && !is_window_full(r, match, a->prev_log_index); left -= a->n_entries) {
         rc = find_entries(r, u, a->prev_log_index + 1, left, err);
         if (rc != TSM_OK)
             break;
         a->n_entries = (unsigned)r->read.n;
         m->entries = r->read.entries;
-        limit_inflight(r);
         tsm_replica_send(r, m);
         a->prev_log_index += r->read.n;
         a->prev_log_term = r->read.entries[r->read.n - 1].term;
+        if (f)
+            tsm_pace_on_send(&f->pace, a->prev_log_index);
     }
+    if (rc == TSM_OK && !a->n_entries)
+        tsm_replica_send(r, m);
+    tsm_libraft_set_sent(&r->core, m->core.server_id, a->prev_log_index);
     return rc;
 }
 
@@ -229,9 +193,8 @@ static int send_messages(struct tsm_replica *r, const struct raft_update *u, str
     int rc = TSM_OK;
     for (unsigned i = 0; i < u->messages.n && rc == TSM_OK; i++) {
         struct tsm_raft_message m = {.core = u->messages.batch[i]};
+        tsm_replica_pace(r, &m.core);
         if (m.core.type == RAFT_APPEND_ENTRIES)
-            back_off(r, &m.core);
-        if (m.core.type == RAFT_APPEND_ENTRIES && m.core.append_entries.n_entries)
             rc = send_entries(r, u, &m, err);
         else if (m.core.type == RAFT_INSTALL_SNAPSHOT)
             rc = send_checkpoint(r, &m, err);
@@ -336,7 +299,7 @@ static void tell_commit(struct tsm_replica *r)
     for (unsigned i = 0; i < c->n && i < TSM_RAFT_MEMBERS_MOST; i++) {
         uint64_t id = c->servers[i].id;
         raft_index has;
-        struct tsm_replica_follower *f = find_follower(r, id, &has);
+        struct tsm_replica_follower *f = tsm_replica_follower(r, id, &has);
         if (id == r->member.id || !f || has != committed || f->told == committed)
             continue;
         f->told = committed;
@@ -673,7 +636,7 @@ static int receive_checkpoint(struct tsm_replica *r, struct tsm_raft_message *m,
 }
 
 int tsm_replica_receive(struct tsm_replica *r, uint64_t now, struct tsm_str message,
-                        struct tsm_err *err)
+                        struct tsm_raft_letter *later, struct tsm_err *err)
 {
     struct tsm_raft_message m;
     r->now = now;
@@ -697,10 +660,11 @@ int tsm_replica_receive(struct tsm_replica *r, uint64_t now, struct tsm_str mess
     tsm_buf_str(&r->sender, m.address);
     m.core.server_address = tsm_buf_cstr(&r->sender);
     if (m.core.type == RAFT_APPEND_ENTRIES_RESULT)
-        hear_follower(r, &m.core);
+        tsm_replica_hear_follower(r, &m.core);
     if (!tsm_libraft_admit(&r->core, &m.core) || is_unfit_candidate(r, &m.core))
         return TSM_OK;
-    if (m.core.type == RAFT_APPEND_ENTRIES) {
+    tsm_raft_message_gather(&m, &r->received, later, MESSAGE_BYTES);
+    if (m.core.type == RAFT_APPEND_ENTRIES && !tsm_raft_is_pulse(&m.core)) {
         hear_leader(r, &m.core.append_entries);
         if (reject_if_mixed(r, &m))
             return TSM_OK;

@@ -23,6 +23,7 @@
 #include "raft/log.h"
 
 struct tsm_replica;
+struct tsm_raft_letter;
 
 struct tsm_replica_options {
     struct tsm_raft_log *log; /* lives longer */
@@ -55,9 +56,10 @@ void tsm_replica_close(struct tsm_replica *r); /* NULL is allowed */
 uint64_t tsm_replica_deadline(const struct tsm_replica *r);
 int tsm_replica_tick(struct tsm_replica *r, uint64_t now, struct tsm_err *err);
 /* Any bytes may be given. What is not a message for this member of this group is passed over:
- * TSM_OK. The options' stamp() may change bytes of the message. */
+ * TSM_OK. The options' stamp() may change bytes of the message. `later` is NULL, or the list of
+ * messages that wait behind it. Those that can share its fsync are taken, too, and left empty. */
 int tsm_replica_receive(struct tsm_replica *r, uint64_t now, struct tsm_str message,
-                        struct tsm_err *err);
+                        struct tsm_raft_letter *later, struct tsm_err *err);
 
 /* The leader may send again what fit() has refused. */
 void tsm_replica_resume(struct tsm_replica *r);

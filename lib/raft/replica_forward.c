@@ -37,33 +37,21 @@ static uint64_t *find_session(struct tsm_replica *r, uint64_t session)
     return &found->number;
 }
 
-/* Whether all are of one session, and their numbers follow each other. */
-static bool is_sound(const struct tsm_raft_log_entry *entries, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (entries[i].type != TSM_RAFT_FORWARDED ||
-            tsm_get_be64(entries[i].p) != tsm_get_be64(entries[0].p) ||
-            tsm_get_be64(entries[i].p + 8) != tsm_get_be64(entries[0].p + 8) + i)
-            return false;
-    return n != 0;
-}
-
 int tsm_replica_take_forwarded(struct tsm_replica *r, const struct tsm_raft_message *m,
                                struct tsm_err *err)
 {
     struct tsm_raft_log_entry *entries = r->received.entries;
-    size_t n = r->received.n;
-    if (r->core.state != RAFT_LEADER ||
-        raft_current_term(&r->core) != m->core.append_entries.term || !is_sound(entries, n))
+    struct tsm_replica_state st = tsm_replica_state(r);
+    size_t n = 0;
+    if (!st.leads || st.hands_over || st.term != m->core.append_entries.term)
         return TSM_OK;
-    uint64_t *last = find_session(r, tsm_get_be64(entries[0].p));
-    uint64_t first = tsm_get_be64(entries[0].p + 8);
-    if (!last || first > *last + 1 || first + n <= *last + 1)
-        return TSM_OK; /* some before them have been lost; or all are here already */
-    size_t known = *last + 1 - first;
-    tsm_replica_stamp(r, entries + known, n - known, true);
-    int rc = tsm_replica_propose(r, r->now, entries + known, n - known, err);
-    if (rc == TSM_OK)
-        *last += n - known;
-    return rc == TSM_ENOLEADER ? TSM_OK : rc;
+    for (size_t i = 0; i < r->received.n && entries[i].type == TSM_RAFT_FORWARDED; i++) {
+        uint64_t *last = find_session(r, tsm_get_be64(entries[i].p));
+        if (!last || tsm_get_be64(entries[i].p + 8) != *last + 1)
+            continue; /* one before it has been lost; or it is here already */
+        ++*last;
+        entries[n++] = entries[i];
+    }
+    tsm_replica_stamp(r, entries, n, true);
+    return n ? tsm_replica_propose(r, r->now, entries, n, err) : TSM_OK;
 }

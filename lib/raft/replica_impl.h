@@ -14,7 +14,7 @@ enum { TSM_RAFT_FIRST_INDEX = 2 };
 struct tsm_replica_follower {
     uint64_t id, term;
     uint64_t told; /* to be committed; see tell_commit() */
-    uint64_t answered_at;
+    uint64_t answered_at, pulse_at;
     struct tsm_raft_pace pace;
 };
 
@@ -50,6 +50,13 @@ struct tsm_replica {
     struct tsm_replica_follower followers[TSM_RAFT_MEMBERS_MOST]; /* in the order of the members */
 };
 
+/* NULL: this member does not lead, or the group has no such member. */
+struct tsm_replica_follower *tsm_replica_follower(struct tsm_replica *r, uint64_t id,
+                                                  raft_index *match);
+/* Cuts from a message what is still on its way, or must wait (raft/pace.h). Sends a pulse if the
+ * member's answers are overdue. */
+void tsm_replica_pace(struct tsm_replica *r, struct raft_message *m);
+void tsm_replica_hear_follower(struct tsm_replica *r, const struct raft_message *m);
 /* Sends it to core.server_id at core.server_address. */
 void tsm_replica_send(struct tsm_replica *r, struct tsm_raft_message *m);
 /* These entries, which were received, come into the log. */

@@ -40,6 +40,16 @@ void tsm_libraft_forget_progress(struct raft *core, raft_id id)
     }
 }
 
+void tsm_libraft_set_sent(struct raft *core, raft_id id, raft_index index)
+{
+    enum { PIPELINING = 1 };
+    for (unsigned i = 0; core->state == RAFT_LEADER && i < core->configuration.n; i++) {
+        struct raft_progress *p = &core->leader_state.progress[i];
+        if (core->configuration.servers[i].id == id && p->mode == PIPELINING && index >= p->match)
+            p->next = index + 1;
+    }
+}
+
 /* A leader does not hear of another one in its own term. libraft would not survive it. */
 static bool is_impossible(const struct raft *core, const struct raft_message *m)
 {

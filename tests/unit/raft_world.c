@@ -643,19 +643,32 @@ static void tick(struct world *w, struct member *m)
     }
 }
 
+/* The member also finds the letters that are due right behind this one. */
 static void deliver(struct world *w, struct letter *l)
 {
+    enum { AT_ONCE = 16 };
     struct member *m = &w->members[l->to];
+    struct tsm_raft_letter due[AT_ONCE] = {0};
     if (m->busy_until > w->now) {
         l->at = m->busy_until + 1;
         post(w, *l);
         return;
     }
-    if (m->replica) {
-        fell(w, m, tsm_replica_receive(m->replica, w->now, tsm_str(l->bytes, l->len), NULL));
-        look_after(w, m);
+    for (size_t i = 0;; i++, *l = next_letter(w)) {
+        tsm_buf_add(&due[i].message, l->bytes, l->len);
+        tsm_free(l->bytes);
+        if (i + 1 == AT_ONCE || !w->nletters || w->letters[0].at > w->now || w->letters[0].to != l->to)
+            break;
+        due[i].next = &due[i + 1];
     }
-    tsm_free(l->bytes);
+    for (struct tsm_raft_letter *d = due; d; d = d->next) {
+        if (m->replica) {
+            fell(w, m,
+                 tsm_replica_receive(m->replica, w->now, tsm_buf_view(&d->message), d->next, NULL));
+            look_after(w, m);
+        }
+        tsm_buf_release(&d->message);
+    }
 }
 
 static void pass(struct world *w, uint64_t until)

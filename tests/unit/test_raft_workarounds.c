@@ -23,6 +23,7 @@ static struct fixture {
     struct tsm_raft_log_state at_send; /* the log at that moment */
     bool too_early;                    /* something was sent before the log was resumed */
     unsigned entries;                  /* sent to member 2 */
+    unsigned messages, pulses;         /* the same */
     bool full;                         /* its disk takes only empty entries */
 } f;
 
@@ -36,6 +37,8 @@ static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str 
     assert_int_equal(tsm_raft_message_decode((const uint8_t *)bytes.p, bytes.n, &run, &m, NULL),
                      TSM_OK);
     f.sent = m.core;
+    f.messages++;
+    f.pulses += tsm_raft_is_pulse(&m.core);
     f.entries += (unsigned)run.n;
     f.too_early |= f.log->mark_fd < 0;
     tsm_raft_log_state(f.log, &f.at_send);
@@ -99,7 +102,7 @@ static void receive_with(uint64_t from, struct raft_message core,
     m.address = tsm_str_of(from == 2 ? "2" : "3");
     tsm_raft_message_encode(&m, &b);
     f.sent = (struct raft_message){0};
-    assert_int_equal(tsm_replica_receive(f.replica, f.now, tsm_buf_view(&b), NULL), TSM_OK);
+    assert_int_equal(tsm_replica_receive(f.replica, f.now, tsm_buf_view(&b), NULL, NULL), TSM_OK);
     tsm_buf_release(&b);
 }
 
@@ -266,6 +269,8 @@ static unsigned count_repeated(bool responds, unsigned short capacity)
         .term = TERM + 1, .last_log_index = FIRST + 1, .capacity = capacity};
     f.entries = 0;
     for (int i = 0; i < 100; i++) {
+        uint64_t asked = f.sent.append_entries.prev_log_index;
+        m.append_entries_result.rejected = asked > FIRST + 1 ? asked : 0;
         if (responds)
             receive(2, m);
         next_heartbeat();
@@ -282,12 +287,91 @@ static void the_leader_backs_off(void **state)
     lead();
     for (int i = 0; i < ENTRIES; i++)
         assert_int_equal(tsm_replica_propose(f.replica, f.now, &e, 1, NULL), TSM_OK);
+    assert_int_equal(count_repeated(false, 0), 0);
+    assert_true(f.pulses > 90);
+    result_of_2(FIRST + 1 + ENTRIES, FIRST + 1);
     assert_int_equal(count_repeated(false, 0), ENTRIES);
     assert_int_equal(count_repeated(false, 0), 0);
     assert_int_equal(count_repeated(true, TSM_RAFT_NO_ROOM), 0);
     assert_in_range(count_repeated(true, 0), 1, 8);
     result_of_2(0, FIRST + 2);
     assert_int_equal(f.sent.append_entries.n_entries, ENTRIES - 1);
+}
+
+static void the_window_counts_bytes(void **state)
+{
+    enum { SMALL = 1000, LARGE = 20 };
+    static const uint8_t content[1 << 20];
+    (void)state;
+    lead();
+    f.entries = 0;
+    for (int i = 0; i < SMALL + LARGE; i++) {
+        struct tsm_raft_log_entry e = {0, 0, TSM_RAFT_COMMAND, content,
+                                       i < SMALL ? 1 : sizeof content};
+        assert_int_equal(tsm_replica_propose(f.replica, f.now, &e, 1, NULL), TSM_OK);
+    }
+    assert_in_range(f.entries, SMALL + 15, SMALL + 17);
+    result_of_2(0, FIRST + 1 + f.entries);
+    assert_int_equal(f.entries, SMALL + LARGE);
+}
+
+/* A message with one entry, or a pulse. `number` is the entry's index, or its place in a session. */
+struct queued {
+    uint8_t from, term, number;
+};
+
+/* Receives the first message while the others wait. Returns a bit for each that was taken along. */
+static unsigned receive_queue(enum raft_message_type type, const struct queued *q, size_t n)
+{
+    struct tsm_raft_letter letters[8] = {0};
+    unsigned taken = 0;
+    for (size_t i = 0; i < n; i++) {
+        const uint8_t origin[TSM_RAFT_ORIGIN] = {[0] = q[i].from, [15] = q[i].number};
+        struct tsm_raft_log_entry e = {0, q[i].term, TSM_RAFT_FORWARDED, origin, sizeof origin};
+        struct tsm_raft_message m = {
+            .cluster = CLUSTER, .from = q[i].from, .to = 1, .core.type = type, .entries = &e};
+        m.address = TSM_STR("2");
+        m.core.append_entries.term = q[i].term;
+        m.core.append_entries.n_entries = q[i].number != 0;
+        m.core.append_entries.prev_log_index = q[i].number ? q[i].number - 1U : 0;
+        m.core.append_entries.prev_log_term = q[i].number == FIRST + 1 ? 1 : TERM;
+        tsm_raft_message_encode(&m, &letters[i].message);
+        letters[i].next = i + 1 < n ? &letters[i + 1] : NULL;
+    }
+    f.messages = f.entries = 0;
+    assert_int_equal(
+        tsm_replica_receive(f.replica, f.now, tsm_buf_view(&letters->message), letters->next, NULL),
+        TSM_OK);
+    assert_int_equal(f.messages, 1);
+    for (size_t i = 0; i < n; i++) {
+        taken |= (unsigned)!letters[i].message.len << i;
+        tsm_buf_release(&letters[i].message);
+    }
+    return taken;
+}
+
+static void a_follower_writes_waiting_entries_at_once(void **state)
+{
+    static const struct queued up_to_gap[] = {{2, TERM, 3}, {2, TERM, 4}, {2, TERM, 0},
+                                              {2, TERM, 4}, {2, TERM, 5}, {2, TERM, 7}};
+    static const struct queued two_terms[] = {{2, TERM, 6}, {2, TERM + 1, 7}};
+    (void)state;
+    start(RAFT_VOTER);
+    assert_int_equal(receive_queue(RAFT_APPEND_ENTRIES, up_to_gap, 6), 2 | 8 | 16);
+    assert_int_equal(f.sent.append_entries_result.last_log_index, 5);
+    assert_int_equal(f.at_send.last, 5);
+    assert_int_equal(receive_queue(RAFT_APPEND_ENTRIES, two_terms, 2), 0);
+    assert_int_equal(f.at_send.last, 6);
+}
+
+static void a_leader_writes_waiting_proposals_at_once(void **state)
+{
+    static const struct queued q[] = {{2, TERM + 1, 1}, {3, TERM + 1, 1}, {2, TERM + 1, 1},
+                                      {3, TERM + 1, 3}, {2, TERM + 1, 2}, {2, TERM, 3}};
+    (void)state;
+    lead();
+    assert_int_equal(receive_queue(TSM_RAFT_FORWARD, q, 6), 2 | 4 | 8 | 16);
+    assert_int_equal(f.entries, 3); /* without the repeated one, and the one behind a gap */
 }
 
 static void a_full_member_acknowledges_only_what_fits(void **state)
@@ -411,6 +495,9 @@ int main(void)
         cmocka_unit_test_teardown(lasting_refusals_move_the_leader_back, stop),
         cmocka_unit_test_teardown(no_vote_for_a_log_without_a_committed_entry, stop),
         cmocka_unit_test_teardown(the_leader_backs_off, stop),
+        cmocka_unit_test_teardown(the_window_counts_bytes, stop),
+        cmocka_unit_test_teardown(a_follower_writes_waiting_entries_at_once, stop),
+        cmocka_unit_test_teardown(a_leader_writes_waiting_proposals_at_once, stop),
         cmocka_unit_test_teardown(a_full_member_acknowledges_only_what_fits, stop),
         cmocka_unit_test_teardown(entries_before_the_snapshot_count_as_there, stop),
         cmocka_unit_test_teardown(a_leader_ignores_another_of_its_term, stop),
