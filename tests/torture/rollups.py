@@ -249,11 +249,15 @@ def corrections():
     site.do(f"DELETE FROM hourly.m WHERE time = {at(0, 3)}s")
     site.do(f"DELETE FROM m WHERE time >= {at(0, 4)}s AND time < {at(0, 6)}s")
     site.put("m v=1,w=1", at(0, 4), at(0, 4.5))  # the same points again
+    site.stop()
+    query = [f"{BUILD}/tsm-query", "-d", site.nodes[0].directory, "-bd", "-phourly"]
+    subprocess.run([*query, "DROP FIELD max FROM m"], check=True)
     site.restart()
     wanted = {0: 50, 1: 6, 2: 2, 4: 2, 6: 2}
     equal(site.hours(), wanted)
     equal(site.hours("w"), wanted | {1: 50, 6: 9})
     equal((site.hours("span")[1], site.hours("max_1")[6]), (3, 7))
+    equal(site.hours("max"), {1: 4, 4: 1})
     site.restart()
     equal(site.nodes[0].metric("tsmkit_write_rows_total"), 0)
     export = [f"{BUILD}/tsm-inspect", "export", "--header", site.nodes[0].directory]
@@ -333,7 +337,8 @@ def blocked_site():
     site.restart(at(3, 0.6))
     node = site.nodes[0]
     wait_until(lambda: b"wait up to seven days" in node.request("GET", "/health")[1], "a warning")
-    equal((node.request("GET", "/health")[0], node.metric("tsmkit_rollup_waiting_shards")), (200, 1))
+    equal(node.request("GET", "/health")[0], 200)
+    equal(node.metric("tsmkit_rollup_waiting_shards"), 1)
     equal((site.hours(rp="raw"), site.hours("w")), ({-2: 1}, {-2: 1}))
     assert "wait up to seven days" in site.log()
     return site
