@@ -141,7 +141,7 @@ void tsm_compact_note(struct tsm_compact *c, const char *shard, int code,
  * group does it by itself. */
 int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t n,
                        struct tsm_err *err);
-/* As tsm_retention_find(), but without the sources of rollups if a daemon has run on the directory. */
+/* As tsm_retention_find(), but without the sources of rollups once a daemon has run here. */
 int tsm_compact_find_expired(struct tsm_compact *c, struct tsm_str db, struct tsm_str rp,
                              struct tsm_expired_shards *out, struct tsm_err *err);
 

@@ -62,8 +62,8 @@ struct tsm_continuous_options {
 };
 
 /* Runs the queries that are due at `now`, each after those whose target it reads.
- * If one fails, the others still run; the first error is returned at the end. Also returns an error of reading meta.db. Removes queries
- * that no longer exist from r. */
+ * If one fails, the others still run; the first error is returned at the end. Also returns an error
+ * of reading meta.db. Removes queries that no longer exist from r. */
 int tsm_continuous_run(const struct tsm_continuous_options *opt, int64_t now,
                        struct tsm_last_runs *r, struct tsm_err *err);
 

@@ -2,7 +2,7 @@
 #include "query/rollup_records.h"
 
 #include <inttypes.h>
-#include <stdio.h>
+#include <stdlib.h>
 
 #include "base/alloc.h"
 #include "base/map.h"
@@ -12,7 +12,7 @@
 
 #define MEASUREMENT "rollup_%016" PRIx64
 #define FOR_EVER (10000 * TSM_WEEK)
-enum { BATCH_POINTS = 10000 };
+enum { BATCH_POINTS = 10000, HASH_DIGITS = 16 };
 
 static const char kind_names[TSM_RECORD_KINDS][6] = {"count", "value", "carry", "erase"};
 
@@ -59,18 +59,26 @@ struct tsm_source tsm_records_source(const struct tsm_continuous_item *q, struct
         .name = tsm_str_of(tsm_arena_printf(a, MEASUREMENT, tsm_rollup_id(q)))};
 }
 
+static uint64_t read_hash(const char *digits)
+{
+    char text[HASH_DIGITS + 1] = {0};
+    memcpy(text, digits, HASH_DIGITS);
+    return strtoull(text, NULL, 16);
+}
+
 bool tsm_record_decode(const struct tsm_point *p, const struct tsm_field *f,
                        struct tsm_record_key *key, enum tsm_record_kind *kind)
 {
-    char text[128], name[sizeof *kind_names];
-    snprintf(text, sizeof text, "%.*s %.*s", (int)p->raw_key.n, p->raw_key.p, (int)f->name.n,
-             f->name.p);
-    if (f->type != TSM_FLOAT || sscanf(text, "%*[^,],kind=%5s,series=%16" SCNx64 " %16" SCNx64,
-                                       name, &key->series, &key->field) != 3)
+    const size_t kind_at = sizeof "rollup_,kind=" - 1 + HASH_DIGITS,
+                 letters = sizeof *kind_names - 1;
+    const size_t series_at = kind_at + letters + sizeof ",series=" - 1;
+    if (f->type != TSM_FLOAT || f->name.n != HASH_DIGITS || p->raw_key.n != series_at + HASH_DIGITS)
         return false;
-    for (*kind = 0; *kind < TSM_RECORD_KINDS && strcmp(name, kind_names[*kind]) != 0;)
-        ++*kind;
-    return *kind < TSM_RECORD_KINDS;
+    *key = (struct tsm_record_key){read_hash(p->raw_key.p + series_at), read_hash(f->name.p)};
+    for (*kind = 0; *kind < TSM_RECORD_KINDS; ++*kind)
+        if (memcmp(p->raw_key.p + kind_at, kind_names[*kind], letters) == 0)
+            return true;
+    return false;
 }
 
 double tsm_record_digest(const struct tsm_field *f)
@@ -189,6 +197,8 @@ static int note_source(struct tsm_query_options opt, const struct tsm_continuous
                                    .now = opt.now},
                         .rollup = tsm_rollup_id(q),
                         .field = delete->field};
+    if (!e.writer.rp)
+        return TSM_OK; /* No daemon has swept here yet. */
     struct tsm_arena arena = {0};
     struct tsm_expr fields = {.kind = TSM_EXPR_WILDCARD, .u.wildcard = TSM_DATA_ANY_FIELD};
     struct tsm_expr tags = {.kind = TSM_EXPR_WILDCARD}, *dimension = &tags;
@@ -227,7 +237,7 @@ int tsm_records_note_delete(const struct tsm_query_options *opt, const struct ts
     struct tsm_continuous_list l = {0};
     int rc = opt->backend->meta(opt->backend->ctx, &m, err);
     const struct tsm_database *db = rc == TSM_OK ? tsm_meta_database(m, opt->database) : NULL;
-    if (db && tsm_records_policy(m))
+    if (db)
         tsm_continuous_list_read(m, &l);
     for (size_t i = 0; i < l.n; i++) {
         for (size_t k = 0; k < st->u.show.nsources && rc == TSM_OK; k++) {

@@ -33,7 +33,7 @@ struct tsm_record_key {
 uint64_t tsm_rollup_id(const struct tsm_continuous_item *q);
 /* The policy of the records; NULL if it does not exist. */
 const struct tsm_rp *tsm_records_policy(const struct tsm_meta *m);
-/* Appends the statements that create that policy or fit it to the rollups in l, if any is needed. */
+/* Appends the statements that create that policy or fit it to the rollups in l, if needed. */
 void tsm_records_plan_policy(const struct tsm_continuous_list *l, struct tsm_buf *out);
 /* The measurement with the records of q. Its name is in the arena. */
 struct tsm_source tsm_records_source(const struct tsm_continuous_item *q, struct tsm_arena *a);

@@ -162,7 +162,7 @@ static struct row *row_of(struct slice *s, struct tsm_record_key key)
     struct row *row = tsm_arena_calloc(&s->arena, sizeof *row + s->width * sizeof *row->cells);
     row->key = key;
     tsm_map_put(&s->index, tsm_str((const char *)&row->key, sizeof key), hash, (uint32_t)s->nrows);
-    TSM_GROW(s->rows, s->nrows + 1, s->caprows);
+    TSM_GROW(s->rows, s->nrows + 1, s->caprows); /* NOLINT(bugprone-sizeof-expression) */
     return s->rows[s->nrows++] = row;
 }
 
@@ -349,8 +349,8 @@ static bool needs_values(const struct slice *s)
     return false;
 }
 
-/* Decides whether a sweep writes a cell, and the cell's next state. Returns true if the stored value
- * stays although the user would expect another. */
+/* Decides whether a sweep writes a cell, and the cell's next state. Returns true if the stored
+ * value stays although the user would expect another. */
 static bool judge_cell(const struct slice *s, const struct row *row, struct cell *c)
 {
     double count = c->number[RAW_COUNT], before = recorded_count(c);

@@ -13,7 +13,7 @@
 enum tsm_slice_job {
     TSM_SLICE_SWEEP,
     TSM_SLICE_BEFORE_RUN,    /* Only records the counts, as a run is about to store all values. */
-    TSM_SLICE_AFTER_FAILURE, /* Takes those counts back, so that the next sweep stores the values. */
+    TSM_SLICE_AFTER_FAILURE, /* Takes those counts back, so that a sweep stores the values. */
 };
 
 /* A walk through the intervals of one rollup. */
