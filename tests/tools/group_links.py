@@ -1,0 +1,58 @@
+"""tests/tools/group_links.py SCENE: a group on a bad network. Needs its own network namespace."""
+
+import base64
+import os
+import shutil
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+sys.dont_write_bytecode = True
+
+import links  # noqa: E402
+from daemons import Group, Node  # noqa: E402
+from testbed import BUILD, wait_until  # noqa: E402
+
+
+def new_group() -> Group:
+    options = "--backup-bind", "none", "--election-timeout", "3s"
+    return Group([Node(os.path.abspath(name), *options) for name in "abc"])
+
+
+def raft_ports(group: Group) -> list[str]:
+    return [node.raft.split(":")[1] for node in group.nodes]
+
+
+def narrow() -> None:
+    """The write needs 8 s to reach the leader, and as long to reach the followers."""
+    text = b"".join(b'm v="%s" %d\n' % (base64.b64encode(os.urandom(750)), i) for i in range(2000))
+    with new_group() as group:
+        group.leader().execute("CREATE DATABASE d")
+        follower = group.followers()[0]
+        term = follower.metric("tsmkit_raft_term")
+        with links.slow(2000, 25, *(f"-p tcp --dport {p}" for p in raft_ports(group))) as ways:
+            response = follower.write("d", text)
+            assert response[0] == 204, response
+            group.barrier()
+            carried = [way.carried for way in ways]
+        assert follower.metric("tsmkit_raft_term") == term
+        assert all(0.5 < n / len(text) < 1.5 for n in carried), carried
+
+
+def nameless() -> None:
+    group, names = new_group(), Path("names").resolve()
+    names.mkdir()
+    (names / "member.test").symlink_to("127.0.0.1")
+    for node in group.nodes:
+        node.options = tuple(word.replace("127.0.0.1", "member.test") for word in node.options)
+        node.environment |= {"LD_PRELOAD": f"{BUILD}/torture/hang.so", "NAMES": str(names)}
+    with group:
+        group.leader().execute("CREATE DATABASE d")
+        for node in group.nodes:
+            assert node.write("d", "m v=1")[0] == 204
+        shutil.rmtree(names)
+        with links.forgotten(" or ".join(f"dport {port}" for port in raft_ports(group))):
+            wait_until(lambda: all(n.write("d", "m v=2")[0] == 204 for n in group.nodes), "writes")
+
+
+{"narrow": narrow, "nameless": nameless}[sys.argv[1]]()
