@@ -201,6 +201,7 @@ static int open_remote(const struct tsm_cluster *c, struct tsm_backup_run *r,
     struct tsm_group_member host = {.url = tsm_str_of(c->common.host)};
     struct tsm_group_entry group = {.members = &host, .nmembers = 1};
     client.timeout = c->timeout ? c->timeout : TSM_CLUSTER_COPY_TIMEOUT;
+    client.total_timeout = c->timeout;
     int rc = tsm_remote_copy_open(copy, &(struct tsm_group_map){0}, &group, &client, err);
     r->from = rc == TSM_OK ? tsm_target_name(copy->member) : NULL;
     r->fetch = fetch;

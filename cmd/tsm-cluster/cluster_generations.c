@@ -69,7 +69,7 @@ int tsm_cluster_backup(struct tsm_cluster *c, struct tsm_err *err)
     if (c->common.host)
         daemon = tsm_server_options(&c->common);
     daemon.url = c->common.host;
-    daemon.timeout = c->timeout;
+    daemon.timeout = daemon.total_timeout = c->timeout;
     g.reserve = c->reserve = tsm_backup_find_reserve(g.fs, daemon, c->common.data, g.dir);
     int rc = plain ? tsm_generations_refuse_plain(g.fs, g.dir, err)
                    : tsm_generations_begin(&g, err);

@@ -41,7 +41,8 @@ static int ask_sizes(const struct tsm_cluster *c, const struct tsm_meta *m, stru
                                          .timeout = c->timeout ? c->timeout : TIMEOUT,
                                          .no_route = "it needs a release after 0.3.0"};
     struct tsm_target *t = NULL;
-    const struct tsm_client_options client = tsm_server_options(&c->common);
+    struct tsm_client_options client = tsm_server_options(&c->common);
+    client.total_timeout = c->timeout;
     int rc = tsm_target_of_group(&m->map, tsm_group_find(&m->map, l->group), &client, NULL, &t,
                                  err);
     if (rc == TSM_OK)

@@ -104,7 +104,8 @@ static int scrub_group(struct scrub *s, uint64_t *id, struct tsm_err *err)
 
 static void scrub_other_groups(struct scrub *s, uint64_t own)
 {
-    const struct tsm_client_options client = tsm_server_options(&s->c->common);
+    struct tsm_client_options client = tsm_server_options(&s->c->common);
+    client.total_timeout = s->c->timeout;
     struct tsm_meta m;
     struct tsm_err err;
     int rc = tsm_cluster_get_map(s->c, &m, &err);

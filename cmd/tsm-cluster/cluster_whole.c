@@ -197,6 +197,7 @@ int tsm_cluster_backup_whole(struct tsm_cluster *c, struct tsm_err *err)
                        .client = tsm_server_options(&c->common),
                        .host.url = tsm_str_of(c->common.host)};
     t.client.timeout = c->timeout ? c->timeout : TSM_CLUSTER_COPY_TIMEOUT;
+    t.client.total_timeout = c->timeout;
     int rc = tsm_cluster_get_map(c, &t.b.meta, err);
     if (rc == TSM_ENOTFOUND && (rc = tsm_cluster_ask(c, "/cluster/status", NULL, "",
                                                      t.client.timeout, NULL, err)) == TSM_OK)

@@ -107,7 +107,7 @@ struct tsm_str tsm_call_seen(const struct tsm_request *r)
 bool tsm_call_gives_way(const struct tsm_request *r, int code)
 {
     const struct tsm_service *s = tsm_call(r)->api->service;
-    /* Only proxies and nodes send this header. Others get the error of the statement. */
+    /* Only those who know the other members send this header. */
     bool away = code == TSM_EAWAY && tsm_request_field(r, "X-Tsm-For").n;
     /* A client on the Unix socket has no other member, and wants to learn of damage. */
     return (code == TSM_EBUSY || code == TSM_ECORRUPT || code == TSM_EIO || away) && !r->stream &&
