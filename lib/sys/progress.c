@@ -92,7 +92,9 @@ static struct tcp_info connection_of(const struct tsm_progress *p)
 bool tsm_progress_stopped(struct tsm_progress *p, curl_off_t bytes)
 {
     int64_t now = tsm_monotonic();
-    if (bytes != p->bytes || p->resolving) /* the resolver has its own limits */
+    if (p->resolving) /* the connect timeout covers that */
+        return false;
+    if (bytes != p->bytes)
         p->moved = now;
     p->bytes = bytes;
     if (now - p->moved < 20 * TSM_MSEC || p->lost || p->stalled)
@@ -118,7 +120,8 @@ bool tsm_progress_stopped(struct tsm_progress *p, curl_off_t bytes)
 CURLcode tsm_progress_end(struct tsm_progress *p, CURLcode done, char why[CURL_ERROR_SIZE])
 {
     p->unfinished = done != CURLE_OK;
-    p->slow_lookup |= p->resolving && done != CURLE_ABORTED_BY_CALLBACK;
+    p->slow_lookup |= p->resolving && (done != CURLE_ABORTED_BY_CALLBACK ||
+                                       tsm_monotonic() - p->lookup_began > TSM_SEC);
     if (done != CURLE_ABORTED_BY_CALLBACK || !(p->lost || p->stalled))
         return done;
     snprintf(why, CURL_ERROR_SIZE, "timed out: %s",

@@ -542,6 +542,7 @@ static CURLcode run(struct tsm_client *c, char why[CURL_ERROR_SIZE])
     bool too_slow = done == CURLE_OPERATION_TIMEDOUT && (p->resolving || !sent) && !p->stalled;
     if (slow && a && a->entry[0])
         a->in_use = true;
+    may_wait &= done != CURLE_ABORTED_BY_CALLBACK;
     if (slow && may_wait && (too_slow || (p->resolving && a && a->in_use)))
         done = run_once(c, why);
     if (done == CURLE_OK && a && (p->opened || !a->entry[0]) &&
