@@ -106,20 +106,22 @@ evict() {
     unshare -rm true || skip "no mount namespace"
     evict
     node_options+=(--map "$(url 0),$(url 1),$(url 2)")
-    start_group
-    stop 0
-    mkdir blind
-    printf '#!/bin/sh\nexec unshare -rm sh -c %s %s "$@"\n' \
-        "'mount -t tmpfs none pool && exec \"\$0\" \"\$@\"'" "'$BUILD/tsm-raftd'" >blind/tsm-raftd
-    chmod +x blind/tsm-raftd
-    PATH=$PWD/blind:$PATH spawn_member 0
-    formed
+    mkdir private
+    printf '#!/bin/sh\nexec unshare -rm "%s" "$@"\n' "$BUILD/tsm-raftd" >private/tsm-raftd
+    chmod +x private/tsm-raftd
+    PATH=$PWD/private:$PATH start_group
     launch 3 tsm-proxy -d node3 --cluster "$(url 0),$(url 1),$(url 2)"
-    ready 3
-    gives 503 0 'query?db=x&local=true&q=SELECT+median(v)+FROM+m'
-    grep 'cannot be read from' body
-    gives 200 3 'query?db=x&q=SELECT+median(v)+FROM+m'
-    grep '"values"' body
+    ready 3 --groups 1
+    on_pool() { nsenter -U -m --preserve-credentials -t "${pids[$1]}" "${@:2}" "$PWD/pool"; }
+    for n in 0 1 2; do
+        on_pool $n mount -t tmpfs empty
+        gives 503 $n 'query?db=x&local=true&q=SELECT+median(v)+FROM+m'
+        must 3 'SELECT median(v) FROM m'
+        grep '"values"' body
+        on_pool $n umount
+    done
+    for n in 0 1 2; do on_pool $n mount -t tmpfs empty; done
+    curl -si "$(url 3)/query?db=x&q=SELECT+median(v)+FROM+m" | grep 'cannot be read from'
 }
 
 @test "queries that wait for a pool let others pass, and do not take all threads" {
