@@ -9,7 +9,10 @@
 #include "cli/server.h"
 #include "base/banned.h"
 
-#define STATUS_TIMEOUT (2 * TSM_SEC) /* whatever is down */
+int64_t tsm_cluster_timeout(const struct tsm_cluster *c, int64_t usual)
+{
+    return c->timeout ? c->timeout : usual;
+}
 
 void tsm_cluster_say(const void *c, const char *fmt, ...)
 {
@@ -30,10 +33,9 @@ const char *tsm_cluster_text(const json_t *object, const char *name)
 }
 
 static int send_request(const struct tsm_cluster *c, const struct tsm_client_request *r,
-                        int64_t timeout, struct tsm_buf *out, struct tsm_err *err)
+                        struct tsm_client_options o, struct tsm_buf *out, struct tsm_err *err)
 {
     struct tsm_client *client;
-    struct tsm_client_options o = {.timeout = timeout};
     int rc = tsm_server_client(&c->common, &o, &client, err);
     if (rc == TSM_OK && !client)
         rc = tsm_daemon_missing(c->common.data, err);
@@ -58,14 +60,14 @@ int tsm_cluster_ask(const struct tsm_cluster *c, const char *path, const char *n
     struct tsm_client_parameter p = {name, tsm_str_of(value)};
     struct tsm_client_request r = {
         .path = path, .parameters = &p, .nparameters = name != NULL, .get = !name};
-    return send_request(c, &r, timeout, out, err);
+    return send_request(c, &r, (struct tsm_client_options){.timeout = timeout}, out, err);
 }
 
 int tsm_cluster_post(const struct tsm_cluster *c, const char *path, struct tsm_str body,
                      int64_t timeout, struct tsm_buf *out, struct tsm_err *err)
 {
     struct tsm_client_request r = {.path = path, .body = body};
-    return send_request(c, &r, timeout, out, err);
+    return send_request(c, &r, (struct tsm_client_options){.timeout = timeout}, out, err);
 }
 
 int tsm_cluster_get_catalog(const struct tsm_cluster *c, const char *path, int64_t timeout,
@@ -80,10 +82,14 @@ int tsm_cluster_get_catalog(const struct tsm_cluster *c, const char *path, int64
     return rc;
 }
 
-static int look(const struct tsm_cluster *c, const char *path, json_t **status, struct tsm_err *err)
+static int look(const struct tsm_cluster *c, const char *path, const char *addressee,
+                int64_t timeout, json_t **status, struct tsm_err *err)
 {
     struct tsm_buf out = {0};
-    int rc = tsm_cluster_ask(c, path, NULL, "", STATUS_TIMEOUT, &out, err);
+    struct tsm_client_request r = {.path = path, .get = true, .addressee = tsm_str_of(addressee)};
+    struct tsm_client_options o = {
+        .timeout = timeout, .connect_timeout = timeout, .without_ping = true};
+    int rc = send_request(c, &r, o, &out, err);
     *status = rc == TSM_OK ? json_loadb((char *)out.data, out.len, 0, NULL) : NULL;
     if (rc == TSM_OK && !*status)
         rc = tsm_err_set(err, TSM_EIO, "this server is not a tsm-raftd that knows groups");
@@ -93,16 +99,21 @@ static int look(const struct tsm_cluster *c, const char *path, json_t **status, 
 
 int tsm_cluster_look(const struct tsm_cluster *c, json_t **status, struct tsm_err *err)
 {
-    return look(c, "/cluster/status", status, err);
+    return look(c, "/cluster/status", NULL, TSM_CLUSTER_STATUS_TIMEOUT, status, err);
 }
 
-int tsm_cluster_look_at_all(const struct tsm_cluster *c, json_t **status, struct tsm_err *err)
+int tsm_cluster_look_at_all(const struct tsm_cluster *c, const char *addressee, int64_t timeout,
+                            json_t **status, struct tsm_err *err)
 {
-    int rc = look(c, "/cluster/status?groups=all", status, err);
-    if (rc != TSM_ENOTFOUND)
+    int64_t began = tsm_monotonic();
+    int rc = look(c, "/cluster/status?groups=all", addressee, timeout, status, err);
+    struct tsm_err cause = *err;
+    if (rc == TSM_ENOTFOUND &&
+        (rc = look(c, "/proxy/groups", NULL, timeout, status, err)) == TSM_ENOTFOUND)
+        *err = cause;
+    if (rc != TSM_EUNKNOWN)
         return rc;
-    struct tsm_err no_node = *err;
-    if ((rc = look(c, "/proxy/groups", status, err)) == TSM_ENOTFOUND)
-        *err = no_node;
-    return rc;
+    if (tsm_monotonic() - began < timeout / 2) /* the connection broke */
+        return TSM_EBUSY;
+    return tsm_err_wrap(err, rc, "no answer in time (--timeout)");
 }

@@ -12,10 +12,13 @@
 #include "backup/keep.h"
 #include "backup/manifest.h"
 #include "base/buf.h"
+#include "base/time.h"
 #include "cli/options.h"
 #include "meta/meta_db.h"
 
 #define TSM_CLUSTER_COPY_TIMEOUT (10 * TSM_MINUTE) /* until all points are in files */
+#define TSM_CLUSTER_TIMEOUT (20 * TSM_SEC)
+#define TSM_CLUSTER_STATUS_TIMEOUT (2 * TSM_SEC) /* whatever is down */
 #define TSM_CLUSTER_CATALOG "/cluster/meta?consistency=strong"
 
 struct tsm_cluster {
@@ -44,6 +47,19 @@ struct tsm_cluster {
     int noperands;
     int status; /* the exit status, if the command returns TSM_OK */
 };
+
+/* The server that a command has to talk to. */
+enum tsm_cluster_need {
+    TSM_NEEDS_NONE,
+    TSM_NEEDS_ANY,    /* a node or a proxy */
+    TSM_NEEDS_NODE,   /* a proxy stands for the first group */
+    TSM_NEEDS_FIRST,  /* a node of the first group */
+    TSM_NEEDS_MEMBER, /* a node of the group that has the member in the first operand */
+    TSM_NEEDS_PEER,   /* the same, but not that member */
+};
+/* Replaces the list in c->common.host, if any, by the URL of the server that suits best. */
+int tsm_cluster_choose_server(struct tsm_cluster *c, enum tsm_cluster_need need,
+                              struct tsm_err *err);
 
 /* Each returns TSM_OK, or the error that ended it. */
 int tsm_cluster_status(struct tsm_cluster *c, struct tsm_err *err);
@@ -122,8 +138,15 @@ int tsm_cluster_split_name(const struct tsm_meta *m, const char *operand, struct
                            struct tsm_str *measurement, struct tsm_err *err);
 /* The status of the group, as JSON. */
 int tsm_cluster_look(const struct tsm_cluster *c, json_t **status, struct tsm_err *err);
-/* The same with the other groups, also from a proxy. */
-int tsm_cluster_look_at_all(const struct tsm_cluster *c, json_t **status, struct tsm_err *err);
+/* The same with the other groups, also from a proxy. addressee (meta/addressee.h) may be NULL.
+ * TSM_EUNKNOWN: the server was silent for the whole timeout. */
+int tsm_cluster_look_at_all(const struct tsm_cluster *c, const char *addressee, int64_t timeout,
+                            json_t **status, struct tsm_err *err);
+/* The member of a status with this address or id; or NULL. */
+const json_t *tsm_cluster_member(const json_t *status, const char *name);
+bool tsm_cluster_has_majority(const json_t *status);
+/* That of --timeout, or else `usual`. */
+int64_t tsm_cluster_timeout(const struct tsm_cluster *c, int64_t usual);
 /* A text of a JSON object, or "-". */
 const char *tsm_cluster_text(const json_t *object, const char *name);
 

@@ -17,7 +17,7 @@
 #define LOST_TIMEOUT (20 * TSM_SEC) /* without a majority for so long nothing can be done */
 enum { CAUGHT_UP_MS = 2000 };
 
-static const json_t *find(const json_t *status, const char *name)
+const json_t *tsm_cluster_member(const json_t *status, const char *name)
 {
     const json_t *m;
     size_t i;
@@ -101,7 +101,7 @@ int tsm_cluster_lead(struct tsm_cluster *c, struct tsm_err *err)
     int rc = tsm_cluster_look(c, &status, err);
     if (rc != TSM_OK)
         return rc;
-    const json_t *m = find(status, name);
+    const json_t *m = tsm_cluster_member(status, name);
     if (!m)
         rc = no_member(name, err);
     else if (!votes(m))
@@ -137,7 +137,7 @@ int tsm_cluster_remove(struct tsm_cluster *c, struct tsm_err *err)
     int rc = tsm_cluster_look(c, &status, err);
     if (rc != TSM_OK)
         return rc;
-    const json_t *m = find(status, name);
+    const json_t *m = tsm_cluster_member(status, name);
     rc = m ? check_removal(status, m, NULL, err) : no_member(name, err);
     if (rc == TSM_OK && c->dry_run)
         tsm_cluster_say(c, "%s would be removed; the others go on", name);
@@ -181,7 +181,8 @@ static const char *lacks(const json_t *new)
 static int step(const struct tsm_cluster *c, struct replacing *r, const json_t *status, bool *done,
                 struct tsm_err *err)
 {
-    const json_t *old = find(status, r->old), *new = find(status, r->new);
+    const json_t *old = tsm_cluster_member(status, r->old),
+                 *new = tsm_cluster_member(status, r->new);
     const char *missing = lacks(new);
     struct tsm_buf text = {0};
     int rc = TSM_OK;
@@ -210,7 +211,8 @@ static int step(const struct tsm_cluster *c, struct replacing *r, const json_t *
 static int foresee(const struct tsm_cluster *c, const struct replacing *r, const json_t *status,
                    struct tsm_err *err)
 {
-    const json_t *old = find(status, r->old), *new = find(status, r->new);
+    const json_t *old = tsm_cluster_member(status, r->old),
+                 *new = tsm_cluster_member(status, r->new);
     const char *missing = lacks(new);
     int rc = old ? check_removal(status, old, new, err) : TSM_OK;
     if (rc != TSM_OK || !c->dry_run)
@@ -226,7 +228,7 @@ static int foresee(const struct tsm_cluster *c, const struct replacing *r, const
     return TSM_OK;
 }
 
-static bool has_majority(const json_t *status)
+bool tsm_cluster_has_majority(const json_t *status)
 {
     return strcmp(tsm_cluster_text(status, "state"), "no majority") != 0;
 }
@@ -251,7 +253,7 @@ int tsm_cluster_replace(struct tsm_cluster *c, struct tsm_err *err)
         }
         first = false;
         now = tsm_monotonic();
-        if (rc == TSM_OK && has_majority(status)) {
+        if (rc == TSM_OK && tsm_cluster_has_majority(status)) {
             r.led_at = now;
             rc = step(c, &r, status, &done, err);
         } else if (rc == TSM_OK) {

@@ -208,10 +208,10 @@ static void print_table(const json_t *status)
 int tsm_cluster_status(struct tsm_cluster *c, struct tsm_err *err)
 {
     json_t *status;
-    int rc = tsm_cluster_look_at_all(c, &status, err);
+    int64_t timeout = tsm_cluster_timeout(c, TSM_CLUSTER_STATUS_TIMEOUT);
+    int rc = tsm_cluster_look_at_all(c, NULL, timeout, &status, err);
     if (rc != TSM_OK)
-        return rc == TSM_EBUSY || rc == TSM_EUNKNOWN ? TSM_EIO
-                                                     : rc; /* it has failed: nobody answers */
+        return rc == TSM_EBUSY ? TSM_EIO : rc; /* it has failed: nobody is there */
     const char *state = tsm_cluster_text(status, "state");
     c->status = strcmp(state, "healthy") == 0    ? TSM_EXIT_OK
                 : strcmp(state, "degraded") == 0 ? TSM_EXIT_REJECTED

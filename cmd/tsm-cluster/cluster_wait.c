@@ -109,13 +109,26 @@ static int check(const struct tsm_cluster *c, struct tsm_err *err)
     return rc;
 }
 
+/* Any server of a list may be the first to come up. */
+static int check_any(const struct tsm_cluster *c, struct tsm_err *err)
+{
+    struct tsm_cluster one = *c;
+    one.common.texts = (struct tsm_arena){0};
+    one.timeout = 0;
+    int rc = tsm_cluster_choose_server(&one, TSM_NEEDS_ANY, err);
+    if (rc == TSM_OK)
+        rc = check(&one, err);
+    tsm_arena_release(&one.common.texts);
+    return rc;
+}
+
 /* A refused login is tried again, too: a new node gets the users with the map. */
 int tsm_cluster_wait(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_backoff backoff = {.pause = 10 * TSM_MSEC, .longest = 100 * TSM_MSEC};
     int64_t began = tsm_monotonic(), timeout = c->timeout ? c->timeout : WAIT_TIMEOUT;
     int rc;
-    while ((rc = check(c, err)) != TSM_OK && rc != TSM_EUSAGE)
+    while ((rc = check_any(c, err)) != TSM_OK && rc != TSM_EUSAGE)
         if (tsm_monotonic() - began >= timeout || !tsm_backoff_wait(&backoff, 0))
             return tsm_err_wrap(err, TSM_EBUSY, "not ready in time (--timeout)");
     return rc;

@@ -27,8 +27,8 @@ static const struct tsm_option options[] = {
      "except status, wait, groups, measurements, credentials: only say what would be done", NULL,
      NULL, &cluster.dry_run},
     {0, "timeout", TSM_OPT_DURATION, "TIME",
-     "except status, recover, groups, place, strays, forget: "
-     "give up after this time (default 20s; replace: 1h; scrub: none)",
+     "except recover: "
+     "give up after this time (default 20s; status: 2s; replace: 1h; scrub: none)",
      "1s..", NULL, &cluster.timeout},
     {'f', "format", TSM_OPT_CHOICE, "FORMAT",
      "status, measurements, strays, credentials: table or json (default table)", "table json", NULL,
@@ -65,7 +65,7 @@ static const struct tsm_option options[] = {
 static const struct tsm_program program = {
     .name = "tsm-cluster",
     .synopsis = "[OPTION]... COMMAND [OPERAND]...",
-    .summary = "Show, change, back up and restore groups of tsm-raftd. Connect to any member.",
+    .summary = "Show, change, back up and restore groups of tsm-raftd.",
     .details = "status           list the members of all groups, their roles and lag\n"
                "wait             wait until this node or proxy is ready for clients\n"
                "lead MEMBER      transfer leadership to this member\n"
@@ -107,6 +107,7 @@ static const struct tsm_program program = {
                "                 copy the store's files to other stores, and stop using it\n"
                "\n"
                "MEMBER is the address or the id that the status shows.\n"
+               "-H takes any node or proxy, or several with commas between them.\n"
                "\n"
                "examples:\n"
                "  tsm-cluster -H http://a:8086 status\n"
@@ -125,8 +126,10 @@ static int restore(struct tsm_cluster *c, struct tsm_err *err)
     if (c->skip_corrupt && (c->noperands == 3 || c->references))
         return tsm_err_set(err, TSM_EUSAGE,
                            "--skip-corrupt needs 'restore BACKUP DIR', without --references");
-    if (c->noperands == 3)
-        return tsm_cluster_restore_database(c, err);
+    if (c->noperands == 3) {
+        int rc = tsm_cluster_choose_server(c, TSM_NEEDS_ANY, err);
+        return rc == TSM_OK ? tsm_cluster_restore_database(c, err) : rc;
+    }
     return tsm_cluster_backup_is(&tsm_fs_posix, c->operands[0]) ? tsm_cluster_restore_whole(c, err)
                                                                 : tsm_cluster_restore(c, err);
 }
@@ -135,26 +138,27 @@ static const struct command {
     const char *name;
     int operands, most; /* most 0: as many as operands */
     int (*run)(struct tsm_cluster *c, struct tsm_err *err);
+    enum tsm_cluster_need need; /* wait and restore choose their server themselves */
 } commands[] = {
-    {"status", 0, 0, tsm_cluster_status},
-    {"wait", 0, 0, tsm_cluster_wait},
-    {"lead", 1, 0, tsm_cluster_lead},
-    {"remove", 1, 0, tsm_cluster_remove},
-    {"replace", 2, 0, tsm_cluster_replace},
-    {"recover", 0, 0, tsm_cluster_recover},
-    {"scrub", 0, 0, tsm_cluster_scrub},
-    {"backup", 1, 0, tsm_cluster_backup},
-    {"restore", 2, 3, restore},
-    {"groups", 0, 0, tsm_cluster_groups},
-    {"measurements", 0, 0, tsm_cluster_measurements},
-    {"place", 1, 2, tsm_cluster_place},
-    {"move", 2, 0, tsm_cluster_move},
-    {"drain", 1, 0, tsm_cluster_drain},
-    {"credentials", 0, 0, tsm_cluster_credentials},
-    {"revoke", 1, 0, tsm_cluster_revoke},
-    {"store", 2, 0, tsm_cluster_store},
-    {"strays", 0, 2, tsm_cluster_strays},
-    {"forget", 1, 2, tsm_cluster_forget},
+    {"status", 0, 0, tsm_cluster_status, TSM_NEEDS_ANY},
+    {"wait", 0, 0, tsm_cluster_wait, TSM_NEEDS_NONE},
+    {"lead", 1, 0, tsm_cluster_lead, TSM_NEEDS_MEMBER},
+    {"remove", 1, 0, tsm_cluster_remove, TSM_NEEDS_PEER},
+    {"replace", 2, 0, tsm_cluster_replace, TSM_NEEDS_PEER},
+    {"recover", 0, 0, tsm_cluster_recover, TSM_NEEDS_NONE},
+    {"scrub", 0, 0, tsm_cluster_scrub, TSM_NEEDS_NODE},
+    {"backup", 1, 0, tsm_cluster_backup, TSM_NEEDS_FIRST},
+    {"restore", 2, 3, restore, TSM_NEEDS_NONE},
+    {"groups", 0, 0, tsm_cluster_groups, TSM_NEEDS_NODE},
+    {"measurements", 0, 0, tsm_cluster_measurements, TSM_NEEDS_NODE},
+    {"place", 1, 2, tsm_cluster_place, TSM_NEEDS_FIRST},
+    {"move", 2, 0, tsm_cluster_move, TSM_NEEDS_FIRST},
+    {"drain", 1, 0, tsm_cluster_drain, TSM_NEEDS_FIRST},
+    {"credentials", 0, 0, tsm_cluster_credentials, TSM_NEEDS_NODE},
+    {"revoke", 1, 0, tsm_cluster_revoke, TSM_NEEDS_FIRST},
+    {"store", 2, 0, tsm_cluster_store, TSM_NEEDS_NODE},
+    {"strays", 0, 2, tsm_cluster_strays, TSM_NEEDS_NODE},
+    {"forget", 1, 2, tsm_cluster_forget, TSM_NEEDS_FIRST},
 };
 
 static const struct command *find_command(const char *name)
@@ -220,6 +224,8 @@ int main(int argc, char **argv)
     cluster.program = &program;
     cluster.operands = argv + first;
     int rc = spread_login(&cluster.common, &err);
+    if (rc == TSM_OK)
+        rc = tsm_cluster_choose_server(&cluster, command->need, &err);
     if (rc == TSM_OK)
         rc = command->run(&cluster, &err);
     if (rc == TSM_OK && (fflush(stdout) != 0 || ferror(stdout)))

@@ -292,6 +292,25 @@ static int append_json(const char *text, size_t n, void *out)
     return 0;
 }
 
+/* For tsm-cluster: the map lacks a first group without points. A client strips the logins. */
+static void put_first_group(const char *urls, struct tsm_buf *out)
+{
+    json_t *list = json_array();
+    for (size_t n; *urls; urls += n + (urls[n] == ',')) {
+        struct tsm_client *c;
+        struct tsm_err empty_item;
+        char *url = tsm_strndup(urls, n = strcspn(urls, ","));
+        if (tsm_client_new(&(struct tsm_client_options){.url = url}, &c, &empty_item) == TSM_OK &&
+            tsm_client_server(c))
+            json_array_append_new(list, json_string(tsm_client_server(c)));
+        tsm_client_free(c);
+        tsm_free(url);
+    }
+    tsm_buf_puts(out, ",\"first_group\":");
+    json_dump_callback(list, append_json, out, JSON_COMPACT);
+    json_decref(list);
+}
+
 bool tsm_watch_put_groups(struct tsm_group_watch *w, uint64_t own, const char *mask,
                           struct tsm_buf *out)
 {
@@ -307,6 +326,8 @@ bool tsm_watch_put_groups(struct tsm_group_watch *w, uint64_t own, const char *m
         json_array_append_new(list, describe(w->groups[i], mask));
     }
     pthread_mutex_unlock(&w->mutex);
+    if (!mask)
+        put_first_group(w->opt.first, out);
     tsm_buf_puts(out, ",\"groups\":");
     json_dump_callback(list, append_json, out, JSON_COMPACT);
     json_decref(list);

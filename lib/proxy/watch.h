@@ -35,7 +35,8 @@ void tsm_watch_trouble(struct tsm_group_watch *w, struct tsm_err *trouble);
 /* Adds each group whose time is over a minute from ours. who: "proxy" or "node". */
 void tsm_watch_clock_trouble(struct tsm_group_watch *w, const char *who, struct tsm_err *trouble);
 /* Appends the member "groups" of a status in JSON, after a comma. It has all groups but the one
- * with the id `own`, which may be 0. `mask`, if any, replaces their troubles. True: all healthy. */
+ * with the id `own`, which may be 0. `mask`, if any, replaces their troubles. True: all healthy.
+ * Without a mask it also appends "first_group". */
 bool tsm_watch_put_groups(struct tsm_group_watch *w, uint64_t own, const char *mask,
                           struct tsm_buf *out);
 /* Whether a group that stores points answers, and has a majority. False for NULL. */

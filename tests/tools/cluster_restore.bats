@@ -248,8 +248,7 @@ has_copy() {
     login=root:secret
     must 0 'CREATE DATABASE x'
     put 204 1 '' 'm v=1 1'
-    run -2 tsm-cluster -H "$(url 1)" backup saved
-    cluster backup saved
+    tsm-cluster -H "$(url 1)" backup saved
     tsm-cluster restore saved node3 --group 0
     tsm-cluster restore saved node4 --group 1
     start_node 3 --map "$(url 3)" --role meta
@@ -393,8 +392,6 @@ pins() {
     [ $# -eq 2 ]
     tsm-inspect verify "$@"
     [ ! -e "$2/group-2" ]
-    run -2 tsm-cluster -H "$(url 2)" backup --keep-last 1 dated
-    [[ $output == *"not a proxy"* ]]
     echo rot >"$2/cluster" # A generation that cannot be restored must not displace the first.
     run -0 cluster backup --keep-last 2 dated
     [[ $output == *"$2/cluster: is damaged"* ]]

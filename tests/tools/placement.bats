@@ -44,8 +44,6 @@ split() {
     wait_until cluster status
     wait_until health 2 'ready for queries and writes'
     wait_until tsm-cluster -H "$(url 2)" status
-    run -1 tsm-cluster -H "$(url 2)" groups
-    [[ $output == *"this is a tsm-proxy"* ]]
 }
 
 @test "a point reaches its group however its line is written" {
