@@ -125,8 +125,8 @@ foresees() {
         done
         wait_until grep 'no more are logged' log$n
         minutes=$(((SECONDS - began + 1) / 60 + 2))
-        lines=$(grep -c 'failed: user="ann" client="127.0.0.1" error="authorization failed"' log$n)
-        ((lines <= minutes && $(grep -c 'login failed' log$n) <= 16 * minutes))
+        count=$(grep -c 'failed: user="ann" client="127.0.0.1" error="authorization failed"' log$n)
+        ((count <= minutes && $(grep -c 'login failed' log$n) <= 16 * minutes))
         run ! grep sesame log$n
     done
 }

@@ -103,7 +103,7 @@ void tsm_audit_edit(struct tsm_request *r)
                    "", true);
 }
 
-/* Returns the line's place among those of this minute; TSM_AUDITED: it is there, or none is free. */
+/* Returns the line's place in this minute; TSM_AUDITED: it is there, or none is free. */
 static size_t claim_place(atomic_ullong *places, struct tsm_str line)
 {
     uint64_t minute = (uint64_t)(tsm_monotonic() / TSM_MINUTE) + 1;

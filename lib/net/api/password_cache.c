@@ -12,6 +12,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/names.h"
 
 #include "base/banned.h"
@@ -40,6 +41,7 @@ static void put(struct table *t, struct tsm_str user, const struct cached *item)
     if (at == SIZE_MAX)
         at = tsm_name_set_add(&t->users, tsm_arena_str(&t->names, user), 0);
     TSM_GROW(t->items, t->users.n, t->cap);
+    TSM_ASSERT(t->items && at < t->cap);
     t->items[at] = *item;
 }
 
