@@ -329,7 +329,7 @@ static struct tsm_backlog *fill_mixed(const char *letters)
 {
     struct tsm_backlog *b = open_backlog(&tsm_fs_posix);
     size_t n = strlen(letters);
-    struct tsm_parcel **p = tsm_calloc(n, sizeof *p);
+    struct tsm_parcel **p = tsm_calloc(n, sizeof(struct tsm_parcel *));
     for (size_t i = 0; i < n; i++) {
         p[i] = tsm_parcel_new(letters[i] == '!' ? TSM_PARCEL_STATEMENT : TSM_PARCEL_POINTS,
                               tsm_str_of(strchr("x!", letters[i]) ? "x" : "d"),
