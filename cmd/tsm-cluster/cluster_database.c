@@ -245,6 +245,9 @@ static void tell(const struct restoring *r, const struct tsm_database *db,
             tsm_cluster_say(c, "its policy %.*s keeps everything; that of the backup kept %.*s",
                             (int)db->rps[i].name.n, db->rps[i].name.p,
                             (int)tsm_format_duration_go(duration, db->rps[i].duration), duration);
+    for (size_t i = 0; i < db->ncontinuous; i++)
+        tsm_cluster_say(c, "its continuous query %.*s is not restored",
+                        (int)db->continuous[i].name.n, db->continuous[i].name.p);
 }
 
 static int restore(struct restoring *r, const struct tsm_database *db, struct tsm_err *err)
