@@ -56,7 +56,8 @@ check_policies() {
     while IFS=$'\t' read -r name duration shard rest; do
         unescape name
         if [[ $rest == *true ]]; then
-            raw=$name shard_s=$(seconds "$shard")
+            raw=$name shard_s=$(seconds "$shard") raw_s=0
+            [ "$duration" = 0s ] || raw_s=$(seconds "$duration")
         elif [ "$name" = "$policy" ]; then
             [ "$duration" = 0s ] || refuse "policy '$policy' exists, and keeps only $duration"
             target_shard_s=$(seconds "$shard")
@@ -193,6 +194,11 @@ find_expired() {
         { for (i = n; i; i--) if (id[i] < $2 && id[i] >= $2 - $2 % 1e9 && from[i] < $4) next }
         $4 <= now && (whole == "" || $4 > whole) { whole = $4 }
         END { print whole }' "$tmp/ids")
+    # Points beyond the duration stay with their shard, but no edit or restore reaches them.
+    local oldest=$((now - raw_s))
+    if ((raw_s)) && awk -v t=$oldest '$1 < t && $2 > t { f++ } END { exit !f }' "$tmp/shards"; then
+        ((${whole:-0} > oldest)) || whole=$oldest
+    fi
     : >"$tmp/starts"
     [[ -n $looking_back && -n $whole ]] || return 0
     # "SERIES FROM TO": intervals in which the previous reading of a field may have expired.

@@ -91,10 +91,11 @@ static void report(void *node, const struct tsm_continuous_report *r)
                            r->written, r->kept ? "; " : "");
         if (!r->kept)
             break;
-        tsm_buf_printf(&text, "warning: %" PRIu64 " of the stored values ", r->kept);
+        tsm_buf_printf(&text, "warning: %" PRIu64 " of the values ", r->kept);
         put_range(&text, r->start, r->end);
-        tsm_buf_puts(&text, " differ from their raw points, and stay: they may be corrections, or "
-                            "stem from points that have expired or were deleted");
+        tsm_buf_puts(&text,
+                     " differ from their raw points, and stay: they may have been edited, or "
+                     "stem from points that have expired or were deleted");
         break;
     case TSM_CONTINUOUS_SET_BACK:
         tsm_buf_puts(&text, "the clock was set back: repeating the runs ");

@@ -350,8 +350,9 @@ static bool needs_values(const struct slice *s)
 }
 
 /* Decides whether a sweep writes a cell, and the cell's next state. Returns true if the stored
- * value stays although the user would expect another. */
-static bool judge_cell(const struct slice *s, const struct row *row, struct cell *c)
+ * value stays although the user would expect another. Raw points are `frozen` if they are too old to
+ * be written, while their shard still exists. */
+static bool judge_cell(const struct slice *s, const struct row *row, struct cell *c, bool frozen)
 {
     double count = c->number[RAW_COUNT], before = recorded_count(c);
     enum state state = (enum state)fmod(fabs(c->number[TSM_RECORD_COUNT]), STATES);
@@ -360,6 +361,11 @@ static bool judge_cell(const struct slice *s, const struct row *row, struct cell
     bool gained = count > before || ((follows || s->chained) && count == before &&
                                      has(c, TSM_RECORD_VALUE) && !computes(c, TSM_RECORD_VALUE));
     bool differs = has(c, COMPUTED) && !computes(c, STORED);
+    /* An edit moves stored values, but not frozen raw points, which would then count twice. */
+    if (!has(c, STORED) && frozen && count > 0 && count <= before && !has(c, TSM_RECORD_ERASE)) {
+        c->state = PARTIAL;
+        return state != PARTIAL && has(c, COMPUTED);
+    }
     if (!has(c, STORED)) {
         c->write = has_source && has(c, COMPUTED) && !computes(c, TSM_RECORD_ERASE) &&
                    (count > 0 || state == UNKNOWN || gained);
@@ -387,6 +393,7 @@ static void note_kept(struct tsm_rollup_walk *w, int64_t from, int64_t to)
  * Returns whether any cell is to be written. */
 static bool judge_row(struct slice *s, struct row *row)
 {
+    const struct tsm_rp *source = tsm_continuous_policy(s->q, s->q->select->sources);
     bool writes = false;
     for (size_t i = 0; i < s->width; i++) {
         struct cell *c = &row->cells[i];
@@ -397,7 +404,7 @@ static bool judge_row(struct slice *s, struct row *row)
         }
         if (c->number[TSM_RECORD_CARRY] > row->carry)
             row->carry = c->number[TSM_RECORD_CARRY] == CARRY_GAINED ? CARRY_GAINED : CARRY_EXPIRED;
-        if (judge_cell(s, row, c))
+        if (judge_cell(s, row, c, !tsm_policy_takes(source, s->starts[i], s->now)))
             note_kept(s->walk, s->starts[i], s->starts[i + 1]);
         c->write = c->write && tsm_policy_takes(s->q->target, s->starts[i], s->now);
         writes = writes || c->write;

@@ -57,3 +57,7 @@ check() {
 @test "plain queries catch up in order, and wait for no cycle or failure" {
     check order
 }
+
+@test "raw points that an edit cannot reach neither count twice nor undo it" {
+    check edited
+}

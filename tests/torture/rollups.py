@@ -18,6 +18,7 @@ from testbed import BUILD, Late, Server, end_all, wait_until
 HOUR, DAY = 3600, 86400
 BEGIN = 44253 * DAY  # in 2091, so that tools with the real clock accept all points
 OPTIONS = *SMALL, "--retention-interval=1s", "--continuous-interval=100ms"
+SCRIPT = Path(__file__).resolve().parents[2] / "examples/setup-downsampling.sh"
 METERS = "mean(*) AS *, increase(total) AS used, time_weighted_mean(held) AS held"
 
 
@@ -285,6 +286,24 @@ def partly_expired():
     equal(site.log().count("differ from their raw points, and stay"), 2)
 
 
+def edited():
+    """The first hour is beyond the retention, but its shard is not."""
+    site = Site(columns="mean(*) AS *")
+    site.put("m v=1", at(0, 1), at(1, 1))
+    site.restart(at(3, 12.6))
+    node = site.nodes[0]
+    edit = [f"{BUILD}/tsm-edit", "-H", node.url, "-bd", "--skip-expired", "--save=saved"]
+    subprocess.run([*edit, "rename-measurement", "m", "n"], env=node.environment, check=True)
+    site.restart()
+    equal(site.values("hourly"), {("n", "v", at(0, 1)): 1, ("n", "v", at(1, 1)): 1})
+    site.put("m v=7", at(0, 1), rp="hourly")
+    site.do("DROP CONTINUOUS QUERY hourly ON d")
+    site.do("ALTER RETENTION POLICY hourly ON d SHARD DURATION 1d")
+    tools = {"TSM_HOST": node.url, "PATH": f"{BUILD}:{os.environ['PATH']}"}
+    subprocess.run([SCRIPT, "-r", "d", "3d"], env=os.environ | tools, check=True)
+    equal(site.values("hourly")["m", "v", at(0, 1)], 7)
+
+
 def chain():
     site = Site()
     site.do("ALTER RETENTION POLICY hourly ON d DURATION 14d")
@@ -374,7 +393,8 @@ def gives_up(cause, *options):
 
 
 def main(test, days=12, seed=1):
-    tests = {f.__name__: f for f in (corrections, partly_expired, chain, order, many_series, waits)}
+    rules = corrections, partly_expired, edited, chain, order, many_series, waits
+    tests = {rule.__name__: rule for rule in rules}
     tests["week"] = lambda: gives_up("has waited for seven days")
     tests["off"] = lambda: gives_up("continuous queries are off", "--continuous-interval=0s")
     tests["full"] = lambda: gives_up("the disk is full", "--reserve=100000G")
