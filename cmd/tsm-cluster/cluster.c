@@ -36,6 +36,7 @@ static int send_request(const struct tsm_cluster *c, const struct tsm_client_req
                         struct tsm_client_options o, struct tsm_buf *out, struct tsm_err *err)
 {
     struct tsm_client *client;
+    o.total_timeout = o.timeout == c->timeout ? c->timeout : 0; /* the user has set it */
     int rc = tsm_server_client(&c->common, &o, &client, err);
     if (rc == TSM_OK && !client)
         rc = tsm_daemon_missing(c->common.data, err);

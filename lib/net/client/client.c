@@ -285,7 +285,8 @@ static size_t on_body(char *p, size_t size, size_t n, void *ctx)
 static bool is_late(const struct tsm_client *c)
 {
     if (c->answered) /* A subscriber's response is of no use, and may have no end. */
-        return c->opt.without_ping && tsm_monotonic() - c->answered > c->opt.timeout;
+        return c->opt.without_ping && !c->request->take &&
+               tsm_monotonic() - c->answered > c->opt.timeout;
     return c->request->hurry && tsm_monotonic() - c->progress.moved > c->request->hurry;
 }
 
