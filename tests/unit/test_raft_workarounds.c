@@ -315,7 +315,7 @@ static void the_window_counts_bytes(void **state)
     assert_int_equal(f.entries, SMALL + LARGE);
 }
 
-/* A message with one entry, or a pulse. `number` is the entry's index, or its place in a session. */
+/* A message with one entry, or a pulse. `number` is its index, or its place in a session. */
 struct queued {
     uint8_t from, term, number;
 };
