@@ -56,7 +56,7 @@ static const struct tsm_option options[] = {
      "refuse)",
      "refuse drop keep", NULL, &request.on_invalid},
     {0, "skip-expired", TSM_OPT_FLAG, NULL,
-     "except undo: leave values alone that are older than their policy allows", NULL, NULL,
+     "leave values alone that are older than their policy allows", NULL, NULL,
      &settings.skip_expired},
     TSM_OPT_POOL_CACHE(&common),
     TSM_OPT_JOBS(&common),
