@@ -21,6 +21,7 @@ static const struct {
     [TSM_REASON_TYPE_PENDING] = {"unsettled-type", 503, 503, TSM_TYPE_PENDING},
     [TSM_REASON_OTHER_GROUP] = {"other-group", 421, 421, ""},
     [TSM_REASON_NO_ROUTE] = {"no-route", 404, 404, ""},
+    [TSM_REASON_NO_POOL] = {"no-pool", 503, 503, ": cannot be read from "},
 };
 
 /* The first row that fits counts. Messages quote names, so `words` must begin the message, or with

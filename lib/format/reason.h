@@ -25,6 +25,7 @@ enum tsm_reason {
     TSM_REASON_TYPE_PENDING, /* A field's type is not agreed yet; other writes may succeed. */
     TSM_REASON_OTHER_GROUP,  /* The request is meant for another group (meta/addressee.h). */
     TSM_REASON_NO_ROUTE,
+    TSM_REASON_NO_POOL, /* This member cannot read an evicted file; another one may. */
     /* The following have no name in the header. */
     TSM_REASON_BAD_REQUEST, /* Another node's query request cannot be decoded. */
     TSM_REASON_GROUP_AWAY,  /* A group of the cluster cannot be asked now. */

@@ -100,7 +100,11 @@ static int ask_rows(struct machine *m, const struct tsm_client_request *r, struc
     own.path = path;
     own.expected[0] = TSM_EMOVED;
     own.otherwise = TSM_EBUSY;
+    struct tsm_response last = {0};
+    own.response = &last;
     int rc = tsm_target_call(m->group.target, &own, NULL, &cause);
+    if (rc == TSM_EBUSY && last.reason == TSM_REASON_NO_POOL) /* The group has answered. */
+        rc = cause.code = TSM_EAWAY;
     m->silent = rc == TSM_EBUSY || rc == TSM_EUNKNOWN || rc == TSM_EIO || rc == TSM_ENOLEADER;
     if (m->silent)
         rc = TSM_FAIL(err, TSM_EQUERY, TSM_REASON_GROUP_AWAY,

@@ -121,7 +121,8 @@ evict() {
         on_pool $n umount
     done
     for n in 0 1 2; do on_pool $n mount -t tmpfs empty; done
-    curl -si "$(url 3)/query?db=x&q=SELECT+median(v)+FROM+m" | grep 'cannot be read from'
+    gives 503 3 'query?db=x&q=SELECT+median(v)+FROM+m'
+    grep 'cannot be read from' body
 }
 
 @test "queries that wait for a pool let others pass, and do not take all threads" {

@@ -67,6 +67,8 @@ static void run(struct tsm_request *r)
         tsm_rows_writer_free(sink);
         tsm_output_release(&out);
         tsm_request_failed(r, TSM_EBUSY, err.msg);
+        if (code == TSM_EAWAY)
+            tsm_call_add_reason(r, TSM_REASON_NO_POOL);
         return;
     }
     code = tsm_rows_writer_finish(sink, code, 0, err.msg, &err);
