@@ -19,6 +19,7 @@ enum {
     SEGMENT = 16 << 10,
     FAULTS_END = 30000, /* ms */
     QUIET_MS = 15000,   /* for a group that has been left alone to agree */
+    QUEUE_MS = 3000,    /* a narrow link loses what would wait longer */
     CONTENT = 900,
     BATCH = 4,
 };
@@ -38,6 +39,11 @@ struct member {
     uint64_t busy_until; /* its disk is slow */
     uint64_t full_until; /* it has no room for entries of others */
     uint64_t voted_in, voted_for;
+    struct slowness {
+        uint64_t sync, delay, kilobyte; /* ms for an fsync, and for what it sends */
+        uint64_t sends_until;           /* bulk messages queue; the others pass them */
+        uint64_t forgotten_until[2];    /* its connections for other messages, and for bulk */
+    } slow;
 };
 
 /* What a client wants of a member: a number is to be agreed on, or it reads. */
@@ -64,7 +70,7 @@ struct world {
     unsigned lossy;             /* of 1000 messages so many are lost */
     struct letter *letters;     /* a heap by time */
     size_t nletters, capletters;
-    uint64_t arrives[MEMBERS][MEMBERS]; /* the last letter since the end of the faults; from, to */
+    uint64_t arrives[MEMBERS][MEMBERS][2]; /* the last letter after the faults; from, to, bulk */
     /* Agreed on: */
     uint64_t *chosen;         /* number, 0: an entry of raft's own; UINT64_MAX: not known */
     uint64_t *digests;        /* of all entries up to there */
@@ -90,6 +96,11 @@ static void blame(struct world *w, const char *fmt, ...)
 static uint64_t below(struct world *w, uint64_t n)
 {
     return power_below(&w->random, n);
+}
+
+static uint64_t later(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
 }
 
 /* ---- the network ---- */
@@ -148,6 +159,19 @@ static size_t on_fit(void *ctx, const struct tsm_raft_log_entry *entries, size_t
     return s->world->members[s->from].full_until ? below(s->world, n) / 2 : n;
 }
 
+static int64_t on_call(void *ctx)
+{
+    return (int64_t)((struct sender *)ctx)->world->now * 1000000;
+}
+
+static void on_called(void *ctx, bool was_sync)
+{
+    struct sender *s = ctx;
+    struct member *m = &s->world->members[s->from];
+    if (was_sync && m->slow.sync)
+        m->busy_until = later(m->busy_until, s->world->now) + m->slow.sync;
+}
+
 static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str message)
 {
     struct sender *s = ctx;
@@ -162,9 +186,18 @@ static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str 
     unsigned copies = faults && below(w, 100) == 0 ? 2 : 1;
     if (w->cut[s->from][receiver] || below(w, 1000) < (faults ? w->lossy : 0))
         return;
+    struct slowness *slow = &w->members[s->from].slow;
+    struct tsm_raft_message sent;
+    bool bulk = tsm_raft_message_peek(message, &sent) && tsm_raft_is_bulk(&sent.core);
+    uint64_t left = w->now;
+    if (slow->forgotten_until[bulk] > w->now || (bulk && slow->sends_until > w->now + QUEUE_MS))
+        return;
+    if (bulk)
+        left = slow->sends_until = later(slow->sends_until, left) +
+                                   message.n * slow->kilobyte / 1000;
     for (unsigned i = 0; i < copies; i++) {
         uint64_t delay = 1 + below(w, 5) + (faults && below(w, 50) == 0 ? below(w, 1500) : 0);
-        uint64_t at = w->now + delay, *last = &w->arrives[s->from][receiver];
+        uint64_t at = left + slow->delay + delay, *last = &w->arrives[s->from][receiver][bulk];
         if (!faults) /* a connection keeps the order */
             at = *last = at > *last ? at : *last;
         post(w, (struct letter){at, w->order++, receiver, tsm_strndup(message.p, message.n),
@@ -573,12 +606,14 @@ static void heal(struct world *w)
 {
     memset(w->cut, 0, sizeof w->cut);
     w->lossy = 0;
+    for (unsigned i = 0; i < w->n; i++)
+        w->members[i].slow = (struct slowness){0};
 }
 
 static void make_trouble(struct world *w)
 {
     struct member *m = &w->members[below(w, w->n)];
-    switch (below(w, 9)) {
+    switch (below(w, 11)) {
     case 0:
     case 1:
         power_disk_plan_cut(m->disk, 1 + (long)below(w, 40));
@@ -605,6 +640,14 @@ static void make_trouble(struct world *w)
         break;
     case 7:
         m->full_until = w->now + below(w, 4000);
+        break;
+    case 8:
+        m->slow.sync = below(w, 2) * below(w, 100);
+        m->slow.delay = below(w, 2) * below(w, 300);
+        m->slow.kilobyte = below(w, 2) * below(w, 50);
+        break;
+    case 9:
+        m->slow.forgotten_until[below(w, 2)] = w->now + 5000;
         break;
     default:
         heal(w);
@@ -657,7 +700,8 @@ static void deliver(struct world *w, struct letter *l)
     for (size_t i = 0;; i++, *l = next_letter(w)) {
         tsm_buf_add(&due[i].message, l->bytes, l->len);
         tsm_free(l->bytes);
-        if (i + 1 == AT_ONCE || !w->nletters || w->letters[0].at > w->now || w->letters[0].to != l->to)
+        if (i + 1 == AT_ONCE || !w->nletters || w->letters[0].at > w->now ||
+            w->letters[0].to != l->to)
             break;
         due[i].next = &due[i + 1];
     }
@@ -701,12 +745,14 @@ static void pass(struct world *w, uint64_t until)
 
 static void begin(struct world *w)
 {
+    static const struct power_watch watch = {on_call, on_called};
     for (unsigned i = 0; i < w->n; i++) {
         struct member *m = &w->members[i];
         struct tsm_raft_member self = {.cluster = i ? 0 : 77, .id = i + 1, .term = i ? 0 : 1};
         struct tsm_raft_checkpoint first = tsm_replica_first(1, "1");
         *m = (struct member){.disk = power_disk_new(), .id = i + 1};
         senders[i] = (struct sender){w, i};
+        power_disk_watch(m->disk, &watch, &senders[i]);
         tsm_fs_make_dirs(power_disk_fs(m->disk), "/data", NULL);
         if (tsm_raft_log_create(power_disk_fs(m->disk), DIR, &self, i ? NULL : &first, NULL) !=
             TSM_OK)

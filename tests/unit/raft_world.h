@@ -4,6 +4,7 @@
  *
  * Messages are lost, late, doubled and reordered; links are cut, also one way; members lose their
  * power or are killed, and come back with what their disks kept; disks fail, fill up and are slow.
+ * Links are also narrow or long, and one of a member's two connections goes silent.
  * Clients propose numbers to any member. Checked is all the time that
  * - members apply the same entries at the same indexes, each number once;
  * - checkpoints stand for the same state everywhere;

@@ -9,6 +9,8 @@
 #include "base/time.h"
 #include "http.h"
 #include "process.h"
+#include "raft/link.h"
+#include "raft/message.h"
 #include "raft/peers.h"
 
 #define MSEC 1000000ll
@@ -51,7 +53,7 @@ struct tsm_raft_answer {
 static struct {
     struct place places[SIM_PLACES + 1];
     bool cut[SIM_PLACES + 1][SIM_PLACES + 1];
-    int64_t last[SIM_PLACES + 1][SIM_PLACES + 1]; /* when the last letter of a link arrives */
+    int64_t last[SIM_PLACES + 1][SIM_PLACES + 1][2]; /* arrival of each connection's last letter */
     struct sim_link links[SIM_PLACES + 1];
     int64_t busy_until[SIM_PLACES + 1][SIM_PLACES + 1];
     unsigned lossy, moves;
@@ -167,6 +169,13 @@ static void post(unsigned to, struct tsm_str message, int64_t at_time)
     sim_wake(&net.places[to]);
 }
 
+/* One of the two connections, until it is given up. To lose both would be like a cut. */
+static bool is_forgotten(unsigned from, bool bulk)
+{
+    int64_t at = net.links[from].forgot_at;
+    return at && at / TSM_SEC % 2 == bulk && sim_now() < at + TSM_LINK_SILENCE_MS * MSEC;
+}
+
 void __wrap_tsm_raft_peers_send(struct tsm_raft_peers *p, const char *address,
                                 struct tsm_str message);
 void __wrap_tsm_raft_peers_send(struct tsm_raft_peers *p, const char *address,
@@ -176,7 +185,11 @@ void __wrap_tsm_raft_peers_send(struct tsm_raft_peers *p, const char *address,
     bool lossy = net.lossy > 0;
     if (p->closing || !to || net.cut[p->number][to] || sim_below(1000) < net.lossy)
         return;
-    int64_t way = sim_network_occupy(p->number, to, message.n);
+    struct tsm_raft_message m;
+    bool bulk = tsm_raft_message_peek(message, &m) && tsm_raft_is_bulk(&m.core);
+    if (is_forgotten(p->number, bulk))
+        return;
+    int64_t way = bulk ? sim_network_occupy(p->number, to, message.n) : 0;
     if (way > QUEUE_MS * MSEC) {
         net.busy_until[p->number][to] = 0; /* a new connection */
         return;
@@ -185,7 +198,7 @@ void __wrap_tsm_raft_peers_send(struct tsm_raft_peers *p, const char *address,
     sim_enter_world();
     for (unsigned copies = lossy && sim_below(100) == 0 ? 2 : 1; copies; copies--) {
         int64_t at = sim_now() + way + MSEC / 10 + (int64_t)sim_below(3 * MSEC),
-                *last = &net.last[p->number][to];
+                *last = &net.last[p->number][to][bulk];
         if (lossy && sim_below(50) == 0)
             at += (int64_t)sim_below(1500 * MSEC);
         if (!lossy && at < *last) /* a connection keeps the order */

@@ -1,6 +1,7 @@
 /*
  * tests/world/network.h: what members say to each other, in the place of raft/peers.c. Messages are
- * lost, late, doubled and reordered; links are cut, also one way.
+ * lost, late, doubled and reordered; links are cut, also one way. As there, bulk messages have a
+ * connection of their own.
  *
  * An address is "NUMBER.MOVES": the number of a member, from 1, and how often all have moved.
  */
@@ -17,7 +18,7 @@ enum { SIM_PLACES = 10 };
 struct sim_link {
     int64_t delay, byte_time; /* in each direction */
     int64_t lookup;           /* of a name, for a new HTTP connection */
-    int64_t forgot_at;        /* its older HTTP connections are silent */
+    int64_t forgot_at;        /* its older HTTP connections are silent, and one of raft */
 };
 
 void sim_network_begin(void);

@@ -21,7 +21,7 @@ static int64_t between(int64_t least, int64_t most)
 void slowness_draw(struct member *m)
 {
     struct sim_link *link = sim_network_link(m->number);
-    switch (sim_below(m->map ? 5 : 3)) { /* only a cluster has HTTP */
+    switch (sim_below(m->map ? 5 : 4)) { /* only a cluster looks up names */
     case 0:
         m->sync_time = between(5, sim_below(3) ? 50 : 1000) * TSM_MSEC;
         break;
@@ -32,10 +32,10 @@ void slowness_draw(struct member *m)
         link->delay = between(5, 400) * TSM_MSEC;
         break;
     case 3:
-        link->lookup = between(100, 6000) * TSM_MSEC;
+        link->forgot_at = sim_now();
         break;
     default:
-        link->forgot_at = sim_now();
+        link->lookup = between(100, 6000) * TSM_MSEC;
     }
     world_count(SLOWED, 1);
 }

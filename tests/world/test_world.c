@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "settings.h"
+#include "slowness.h"
 #include "world.h"
 
 /* Of CPU time: a run never waits, but make torture gives it only what other steps leave. */
@@ -184,10 +185,12 @@ int main(int argc, char **argv)
         replay("groups");
         agree(seed, 1, 3, sized(25, 100), TROUBLES);
         agree(seed, 1, 5, sized(5, 20), TROUBLES);
+        agree(seed, 1, 3, sized(1, 5) * SLOW_EPISODES, SLOWNESS);
     }
     if (argc < 2 || strcmp(argv[1], "clusters") == 0) {
         replay("clusters");
         agree(seed, 2, 3, sized(8, 30), TROUBLES);
+        agree(seed, 2, 3, sized(1, 4), SLOWNESS);
     }
     if (argc < 2 || strcmp(argv[1], "disks") == 0) {
         replay("disks");
