@@ -1,4 +1,4 @@
-"""The network of a run, and the failures in which a machine goes silent.
+"""The network of a run, and the failures in which a machine goes silent or is slow.
 
 A failure is a context manager of a server. It is lifted when the `with` block ends.
 """
@@ -10,8 +10,11 @@ import signal
 import subprocess
 import sys
 
+import links
+
 DOMAIN = "site.test"
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
+SYNCS, LOOKUPS = "HANG", "HANG_NAMES"  # what torture/hang.c can slow down
 
 
 class Loopback:
@@ -75,7 +78,9 @@ class Network:
         return self.addresses[host]
 
     def environment(self, host):
-        return self.machine.preloading(self.library) | {"SOURCE_ADDRESS": self.address(host)}
+        env = self.machine.preloading(f"{self.library}:{self.library.with_name('hang.so')}")
+        env |= {name: str(self.machine.root / f"{name}-{host}") for name in (SYNCS, LOOKUPS)}
+        return env | {"SOURCE_ADDRESS": self.address(host)}
 
     def publish_names(self):
         """The file is never truncated, as servers read it at any time."""
@@ -140,6 +145,26 @@ def swapped(one, other):
     yield
     one.machine.note("(the names follow the addresses)")
     network.publish_names()
+
+
+@contextlib.contextmanager
+def slowed(server, calls, milliseconds):
+    """Each of its SYNCS or LOOKUPS takes so long."""
+    file = server.machine.root / f"{calls}-{server.host}"
+    file.write_text(str(milliseconds))
+    yield
+    file.unlink()
+
+
+def slow_link(server, kbits, milliseconds):
+    """To all other servers. Clients are not affected."""
+    ways = f"-s {server.address} ! -d 127.0.0.1", f"-d {server.address} ! -s 127.0.0.1"
+    return links.slow(kbits, milliseconds, *ways)
+
+
+def forgotten(server):
+    """Its open connections with other servers go silent. New ones work."""
+    return links.forgotten(f"src {server.address} and not dst 127.0.0.1")
 
 
 DROPS = unplugged, inbound_dropped, outbound_dropped

@@ -49,7 +49,7 @@ def arguments():
     add("--sites", nargs="+", choices=SITES | CLUSTERS)
     add("--clusters", action="store_true", help="the sites of several groups")
     add("--disks", action="store_true", help="damage a disk in every other operation")
-    add("--networks", action="store_true", help="clusters in which machines go silent")
+    add("--networks", action="store_true", help="clusters in which machines go silent or are slow")
     add("--pools", nargs="+", choices=POOLS, default=list(POOLS))
     add("--without", nargs="+", choices=OPERATIONS, default=[], metavar="OPERATION")
     add("--first", nargs="+", choices=OPERATIONS, default=[], metavar="OPERATION", help="in order")
