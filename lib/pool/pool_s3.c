@@ -51,7 +51,7 @@ struct s3 {
     struct tsm_curl curl;
     struct tsm_crypto crypto;
     CURL *handle;
-    struct tsm_progress progress;
+    struct tsm_traffic progress;
     struct tsm_s3_site site;
     char *prefix; /* "a/b/" or "" */
     char *place;  /* what was given as URL, cut into pieces; the options may point there */

@@ -24,7 +24,7 @@ struct tsm_store_client {
     char *url; /* without a slash at the end */
     struct tsm_curl curl;
     CURL *handle;
-    struct tsm_progress progress;
+    struct tsm_traffic progress;
     struct tsm_buf secret; /* that the store has taken last */
     /* The monotonic time of the next ping to a silent store, or 0. It is shared if possible. */
     atomic_llong *probe_at, own_probe_at;

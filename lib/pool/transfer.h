@@ -20,7 +20,7 @@ struct tsm_store_range {
 struct tsm_transfer {
     const struct tsm_curl *curl;
     CURL *handle;
-    struct tsm_progress *progress;        /* of the handle */
+    struct tsm_traffic *progress;         /* of the handle */
     const struct tsm_pool_options *opt;   /* io_limit, insecure, stop */
     long connect_seconds, silent_seconds; /* silent: without a byte; 0: for ever */
     bool bucket;                          /* as in struct tsm_curl_request */

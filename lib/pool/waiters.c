@@ -11,15 +11,15 @@ enum { HELD_MOST = 96 }; /* each keeps one of the server's spare threads (net/ap
 #define LATE (250 * TSM_MSEC) /* without a byte for any query */
 #define SILENT (2 * TSM_SEC)  /* the same; or for one read while bytes come */
 
-struct tsm_waiter {
+struct tsm_pool_waiter {
     struct tsm_account *query;
     unsigned threads;
     int64_t since;
     bool held;
-    struct tsm_waiter *next;
+    struct tsm_pool_waiter *next;
 };
 
-static void set_held(struct tsm_waiters *all, struct tsm_waiter *w, bool held)
+static void set_held(struct tsm_waiters *all, struct tsm_pool_waiter *w, bool held)
 {
     if (w->held == held)
         return;
@@ -34,7 +34,7 @@ static void *watch(void *waiters)
     for (bool ticking = true; tsm_job_wait(&all->thread, ticking ? TICK : INT64_MAX);) {
         pthread_mutex_lock(&all->mutex);
         int64_t now = tsm_monotonic(), quiet = now - atomic_load(&all->heard);
-        for (struct tsm_waiter *w = all->list; w; w = w->next)
+        for (struct tsm_pool_waiter *w = all->list; w; w = w->next)
             if (all->held < HELD_MOST ? quiet > LATE || now - w->since > SILENT : quiet > SILENT)
                 set_held(all, w, true);
         ticking = all->ticking = all->list != NULL;
@@ -43,9 +43,9 @@ static void *watch(void *waiters)
     return NULL;
 }
 
-static struct tsm_waiter **find_own(struct tsm_waiters *all)
+static struct tsm_pool_waiter **find_own(struct tsm_waiters *all)
 {
-    struct tsm_waiter **at = &all->list;
+    struct tsm_pool_waiter **at = &all->list;
     while (*at && (*at)->query != tsm_account_thread.account)
         at = &(*at)->next;
     return at;
@@ -60,10 +60,10 @@ int tsm_waiters_enter(struct tsm_waiters *all, struct tsm_err *err)
     pthread_mutex_lock(&all->mutex);
     if (!all->list)
         atomic_store(&all->heard, now);
-    struct tsm_waiter **at = find_own(all);
+    struct tsm_pool_waiter **at = find_own(all);
     if (!*at && (all->held < HELD_MOST || now - atomic_load(&all->heard) <= SILENT)) {
         *at = tsm_alloc(sizeof **at);
-        **at = (struct tsm_waiter){.query = tsm_account_thread.account, .since = now};
+        **at = (struct tsm_pool_waiter){.query = tsm_account_thread.account, .since = now};
     }
     bool admitted = *at && ++(*at)->threads;
     if (!all->ticking && (all->thread.runs || !tsm_job_start(&all->thread, watch, all, NULL)))
@@ -78,7 +78,7 @@ void tsm_waiters_leave(struct tsm_waiters *all)
     if (!all->held_up || !tsm_account_thread.account)
         return;
     pthread_mutex_lock(&all->mutex);
-    struct tsm_waiter **at = find_own(all), *w = *at;
+    struct tsm_pool_waiter **at = find_own(all), *w = *at;
     TSM_ASSERT(w);
     set_held(all, w, false);
     w->since = tsm_monotonic();

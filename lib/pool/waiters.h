@@ -20,7 +20,7 @@ struct tsm_waiters {
     atomic_llong heard; /* monotonic: when a pool last sent bytes */
     pthread_mutex_t mutex;
     struct tsm_job thread;
-    struct tsm_waiter *list;
+    struct tsm_pool_waiter *list;
     unsigned held;
     bool ticking;
 };

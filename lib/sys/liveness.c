@@ -90,7 +90,7 @@ static bool pin_address(struct tsm_liveness *l, CURL *request)
     return true;
 }
 
-bool tsm_liveness_lost(struct tsm_liveness *l, CURL *request, struct tsm_progress *p)
+bool tsm_liveness_lost(struct tsm_liveness *l, CURL *request, struct tsm_traffic *p)
 {
     int64_t now = tsm_monotonic();
     if (!l->ping_at || p->moved != l->moved) {

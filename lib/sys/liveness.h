@@ -41,8 +41,8 @@ struct tsm_liveness {
     CURL *handle;
     CURLM *connections;
     struct curl_slist *address;
-    struct tsm_progress progress; /* of the pings */
-    int64_t moved;                /* of the request */
+    struct tsm_traffic progress; /* of the pings */
+    int64_t moved;               /* of the request */
     /* These monotonic times are of the server's last sign of life, next ping and deadline. */
     int64_t alive_at, ping_at, give_up_at;
 };
@@ -52,7 +52,7 @@ enum tsm_ping tsm_liveness_ping(struct tsm_liveness *l);
 
 /* Returns true if the server is unresponsive, so that `request` must be aborted. Call it from the
  * progress callback, after tsm_progress_stopped(). The call may wait for a ping. */
-bool tsm_liveness_lost(struct tsm_liveness *l, CURL *request, struct tsm_progress *p);
+bool tsm_liveness_lost(struct tsm_liveness *l, CURL *request, struct tsm_traffic *p);
 
 void tsm_liveness_release(struct tsm_liveness *l);
 

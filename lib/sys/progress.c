@@ -15,7 +15,7 @@ enum { LOST_MS = 7000, LOST_PACKETS = 3, KEEPALIVE_SECONDS = 5, LOOKUP_MS = 3000
 
 static int on_lookup(void *resolver, void *reserved, void *progress)
 {
-    struct tsm_progress *p = progress;
+    struct tsm_traffic *p = progress;
     (void)resolver, (void)reserved;
     p->resolving = true;
     p->lookup_began = tsm_monotonic();
@@ -24,7 +24,7 @@ static int on_lookup(void *resolver, void *reserved, void *progress)
 
 static int on_socket(void *progress, curl_socket_t fd, curlsocktype purpose)
 {
-    struct tsm_progress *p = progress;
+    struct tsm_traffic *p = progress;
     (void)purpose;
     if (p->resolving) {
         p->moved = tsm_monotonic();
@@ -41,7 +41,7 @@ static int on_socket(void *progress, curl_socket_t fd, curlsocktype purpose)
  * minutes later, and overwrite or delete newer points. A reset discards what is unsent. */
 static int close_socket(void *progress, curl_socket_t fd)
 {
-    struct tsm_progress *p = progress;
+    struct tsm_traffic *p = progress;
     const struct linger reset = {.l_onoff = 1};
     int unsent = 0;
     for (unsigned i = 0; i < p->nsockets; i++)
@@ -52,7 +52,7 @@ static int close_socket(void *progress, curl_socket_t fd)
     return close(fd);
 }
 
-void tsm_progress_begin(struct tsm_progress *p, const struct tsm_curl *curl, CURL *handle,
+void tsm_progress_begin(struct tsm_traffic *p, const struct tsm_curl *curl, CURL *handle,
                         int64_t limit)
 {
     if (p->lost) /* libcurl keeps a connection of HTTP/2 after an abort */
@@ -75,7 +75,7 @@ void tsm_progress_begin(struct tsm_progress *p, const struct tsm_curl *curl, CUR
 }
 
 /* The request's connection is the one that has sent last. All is zero if there is none. */
-static struct tcp_info connection_of(const struct tsm_progress *p)
+static struct tcp_info connection_of(const struct tsm_traffic *p)
 {
     struct tcp_info last = {0};
     for (unsigned i = 0; i < p->nsockets; i++) {
@@ -89,7 +89,7 @@ static struct tcp_info connection_of(const struct tsm_progress *p)
     return last;
 }
 
-bool tsm_progress_stopped(struct tsm_progress *p, curl_off_t bytes)
+bool tsm_progress_stopped(struct tsm_traffic *p, curl_off_t bytes)
 {
     int64_t now = tsm_monotonic();
     if (p->resolving) /* the connect timeout covers that */
@@ -117,7 +117,7 @@ bool tsm_progress_stopped(struct tsm_progress *p, curl_off_t bytes)
     return p->lost || p->stalled;
 }
 
-CURLcode tsm_progress_end(struct tsm_progress *p, CURLcode done, char why[CURL_ERROR_SIZE])
+CURLcode tsm_progress_end(struct tsm_traffic *p, CURLcode done, char why[CURL_ERROR_SIZE])
 {
     p->unfinished = done != CURLE_OK;
     p->slow_lookup |= p->resolving && (done != CURLE_ABORTED_BY_CALLBACK ||
@@ -129,7 +129,7 @@ CURLcode tsm_progress_end(struct tsm_progress *p, CURLcode done, char why[CURL_E
     return CURLE_OPERATION_TIMEDOUT;
 }
 
-long tsm_progress_with_lookup(const struct tsm_progress *p, int64_t nanoseconds)
+long tsm_progress_with_lookup(const struct tsm_traffic *p, int64_t nanoseconds)
 {
     return (long)(nanoseconds / TSM_MSEC) + (p->slow_lookup ? LOOKUP_MS : 0);
 }

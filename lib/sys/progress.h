@@ -12,7 +12,7 @@
 #include "sys/curl_library.h"
 
 /* It belongs to one handle, begins zeroed, and stays in place until the connections are closed. */
-struct tsm_progress {
+struct tsm_traffic {
     int64_t moved;    /* monotonic time of the last progress; the caller may advance it */
     bool excused;     /* Set by the caller: the packets that were lost so far do not count. */
     bool opened;      /* The request has opened a connection. */
@@ -31,15 +31,15 @@ struct tsm_progress {
 };
 
 /* Call it before each run of the handle. limit: nanoseconds without progress; 0: any time. */
-void tsm_progress_begin(struct tsm_progress *p, const struct tsm_curl *curl, CURL *handle,
+void tsm_progress_begin(struct tsm_traffic *p, const struct tsm_curl *curl, CURL *handle,
                         int64_t limit);
 /* For the progress callback, with libcurl's count of bytes. True: abort the request. */
-bool tsm_progress_stopped(struct tsm_progress *p, curl_off_t bytes);
+bool tsm_progress_stopped(struct tsm_traffic *p, curl_off_t bytes);
 /* Returns the result of the run. After such an abort it is a timeout, and `why` is its message. */
-CURLcode tsm_progress_end(struct tsm_progress *p, CURLcode done, char why[CURL_ERROR_SIZE]);
+CURLcode tsm_progress_end(struct tsm_traffic *p, CURLcode done, char why[CURL_ERROR_SIZE]);
 
 /* libcurl's time limits include the name lookup. Returns a limit in milliseconds, with room for a
  * slow lookup if the last one was slow. */
-long tsm_progress_with_lookup(const struct tsm_progress *p, int64_t nanoseconds);
+long tsm_progress_with_lookup(const struct tsm_traffic *p, int64_t nanoseconds);
 
 #endif

@@ -36,7 +36,7 @@ struct tsm_client {
     struct tsm_curl curl;      /* the functions of libcurl */
     CURL *handle;
     CURLM *connections;
-    struct tsm_progress progress;
+    struct tsm_traffic progress;
     struct curl_slist *pinned; /* the address that takes the place of lookups, or NULL */
     bool asked, tsmkit;        /* by /ping */
 
@@ -310,7 +310,7 @@ static bool poll_caller(void *client)
 static int on_progress(void *ctx, curl_off_t a, curl_off_t received, curl_off_t b, curl_off_t sent)
 {
     struct tsm_client *c = ctx;
-    struct tsm_progress *p = &c->progress;
+    struct tsm_traffic *p = &c->progress;
     (void)a, (void)b;
     if (tsm_progress_stopped(p, sent + c->head_bytes + received))
         return 1;
@@ -531,7 +531,7 @@ static CURLcode run_once(struct tsm_client *c, char why[CURL_ERROR_SIZE])
 /* Tries again if the fault was that of a kept connection or of a name lookup, not of the server. */
 static CURLcode run(struct tsm_client *c, char why[CURL_ERROR_SIZE])
 {
-    const struct tsm_progress *p = &c->progress;
+    const struct tsm_traffic *p = &c->progress;
     struct tsm_last_address *a = c->request->address;
     bool may_wait = !c->opt.total_timeout;
     CURLcode done = run_once(c, why);
