@@ -78,3 +78,22 @@ has_handed_over() {
     set_to 30 1
     wait_until says 0 'the cluster: healthy'
 }
+
+@test "a proxy's queries leave a follower whose disk makes them wait" {
+    node_options+=(--map "$(url 0),$(url 1),$(url 2)")
+    preloaded_group "$BUILD/torture/hang.so"
+    launch 3 tsm-proxy -d node3 --cluster "$(url 0),$(url 1),$(url 2)"
+    ready 3 --groups 1
+    must 3 'CREATE DATABASE x'
+    put 204 3 '' 'm v=1'
+    sent() { curl -s "$(url "$1")/debug/vars" | grep -oE '"queryRespBytes": ?[0-9]+'; }
+    answers() {
+        local before
+        before=$(sent "$1")
+        put 204 3 '' 'm v=1' && must 3 'SELECT v FROM m' && [ "$(sent "$1")" != "$before" ]
+    }
+    for slow in 0 1 2; do ! answers $slow || break; done
+    retry tsm-cluster -H "$(url 0)" lead "$(raft $(((slow + 1) % 3)))"
+    set_to 1300 "$slow"
+    wait_until answers $(((slow + 1) % 3))
+}

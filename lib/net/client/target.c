@@ -80,7 +80,13 @@ static int take_client(struct tsm_target *t, size_t member, struct tsm_client **
 
 /* A busy member is passed over, but keeps the connection: TLS handshakes would make it busier.
  * WRITTEN is the answer to a request with `to_leader`, which draws no other requests there. */
-enum outcome { ANSWERED, WRITTEN, BUSY, FAILED };
+enum outcome {
+    SLOW, /* A query has taken long, perhaps because the member is behind. */
+    ANSWERED,
+    WRITTEN,
+    BUSY,
+    FAILED
+};
 
 static void give_back(struct tsm_target *t, size_t member, struct tsm_client *c, enum outcome how)
 {
@@ -92,6 +98,8 @@ static void give_back(struct tsm_target *t, size_t member, struct tsm_client *c,
         m->idle[m->nidle++] = c;
     if (how == ANSWERED)
         t->last = member;
+    else if (how == SLOW && t->leader) /* A leader waits for no entries, and hands over if slow. */
+        t->last = (size_t)(t->leader - t->members);
     else if (how != WRITTEN && t->last == member)
         t->last = (member + 1) % t->n;
     pthread_mutex_unlock(&t->mutex);
@@ -441,7 +449,9 @@ static int ask_member(struct tsm_target *t, size_t member, const struct tsm_clie
     int rc = take_client(t, member, &c, err);
     if (rc == TSM_OK) {
         taking.client = c;
+        int64_t began = tsm_monotonic();
         rc = tsm_client_do(c, &own, &a->head, &a->text, err);
+        enum outcome read = r->control && tsm_monotonic() - began > TSM_SEC ? SLOW : ANSWERED;
         set_yielded(&taking, false);
         pthread_mutex_lock(&t->mutex);
         if (a->head.status == 421 || (rc == TSM_EUNKNOWN && !r->hurry))
@@ -474,7 +484,7 @@ static int ask_member(struct tsm_target *t, size_t member, const struct tsm_clie
         if (r->to_leader)
             note_role(t, member, a->head.role, rc != TSM_OK);
         give_back(t, member, c,
-                  rc == TSM_OK || *anew   ? (r->to_leader ? WRITTEN : ANSWERED)
+                  rc == TSM_OK || *anew   ? (r->to_leader ? WRITTEN : read)
                   : a->head.status == 503 ? BUSY
                                           : FAILED);
     }
