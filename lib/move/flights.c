@@ -5,17 +5,33 @@
  * the caller's thread: it repeats what has failed when the flight lands.
  */
 #include "move/move_impl.h"
+#include "base/time.h"
 #include "base/banned.h"
 
 static void *fly(void *flight)
 {
     struct tsm_flight *f = flight;
     struct tsm_err err;
+    int64_t began = tsm_monotonic();
     f->rc = tsm_portion_import(f->target, &f->portion, f->page.records, &err);
+    f->took = tsm_monotonic() - began;
     if (f->rc == TSM_OK)
         f->rc = tsm_portion_ask(f->target, &f->check, &f->answer, &f->copy, &err);
     atomic_store(&f->ended, true);
     return NULL;
+}
+
+/* The new group's other writes wait behind the pages, so these stay small on a narrow link. */
+static void adapt_pages(struct tsm_move_mirror *r, const struct tsm_flight *f)
+{
+    bool full = f->most == r->page_bytes && f->page.records.n >= f->most / 2;
+    r->quick_pages = f->rc != TSM_OK || f->took > TSM_SEC ? 0 : r->quick_pages + full;
+    if (f->took > 2 * TSM_SEC && f->most <= r->page_bytes && r->page_bytes > TSM_PAGE_LEAST) {
+        r->page_bytes /= 2;
+    } else if (r->quick_pages >= TSM_FLIGHTS && r->page_bytes < TSM_PAGE_MOST) {
+        r->page_bytes *= 2;
+        r->quick_pages = 0;
+    }
 }
 
 static int land(struct tsm_move_mirror *r, struct tsm_err *err)
@@ -23,6 +39,7 @@ static int land(struct tsm_move_mirror *r, struct tsm_err *err)
     struct tsm_flight *f = &r->flights[r->landed++ % TSM_FLIGHTS];
     int rc = TSM_OK;
     tsm_job_stop(&f->job);
+    adapt_pages(r, f);
     if (f->rc != TSM_OK)
         rc = tsm_move_link_import(&r->target, f->portion, f->page.records, err);
     if (f->rc != TSM_OK && rc == TSM_OK)
@@ -69,6 +86,7 @@ void tsm_flights_start(struct tsm_move_mirror *r, const struct tsm_portion_reque
     tsm_buf_str(&f->from, q->from.key);
     f->target = r->target.changes;
     f->page = *page;
+    f->most = q->most;
     f->portion = r->portion;
     f->check = (struct tsm_portion_request){.portion = q->portion,
                                             .want = TSM_WANT_CHECK,

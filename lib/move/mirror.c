@@ -24,15 +24,15 @@ enum {
     LITTLE = 64 << 10,     /* bytes of the tap in one round */
     IMPORT_MOST = 1 << 20, /* bytes of records that are joined */
     DEFERRED_MOST = 8 << 20,
-    PAGE_BYTES = 896 << 10, /* daemons take buffers of 1 MiB from the system each time */
-    COPIES_MOST = 4,        /* of one shard */
-    PAGES_A_SECOND = 4,     /* under a limit */
+    COPIES_MOST = 4,    /* of one shard */
+    PAGES_A_SECOND = 4, /* under a limit */
 };
 
 int tsm_mirror_open(struct tsm_move_mirror *r, struct tsm_move *m, uint64_t from, uint64_t slots,
                     struct tsm_err *err)
 {
-    *r = (struct tsm_move_mirror){.move = m, .portion = m->portion};
+    *r = (struct tsm_move_mirror){
+        .move = m, .portion = m->portion, .page_bytes = 2 * (uint64_t)TSM_PAGE_LEAST};
     r->portion.slots = slots;
     int rc = tsm_move_link_open(&r->source, m, from, err);
     return rc == TSM_OK ? tsm_move_link_open(&r->target, m, m->opt->to, err) : rc;
@@ -248,7 +248,7 @@ static int mirror_page(struct tsm_move_mirror *r, struct tsm_portion_request *q,
     const struct tsm_move_options *opt = r->move->opt;
     uint64_t limited = opt->io_limit / PAGES_A_SECOND;
     bool blocks = q->want == TSM_WANT_BLOCKS;
-    q->most = !blocks ? 0 : limited && limited < PAGE_BYTES ? limited : PAGE_BYTES;
+    q->most = !blocks ? 0 : limited && limited < r->page_bytes ? limited : r->page_bytes;
     int rc = ask(r, &r->source, q, page, err);
     if (rc != TSM_OK)
         return rc;

@@ -55,7 +55,8 @@ int tsm_move_link_drop(struct tsm_move_link *l, struct tsm_portion p, struct tsm
 
 /* ---- mirror.c: makes the new group's portion equal to the old group's, and keeps it so ---- */
 
-enum { TSM_FLIGHTS = 8 };
+enum { TSM_FLIGHTS = 8, TSM_PAGE_LEAST = 14 << 10 };
+enum { TSM_PAGE_MOST = 896 << 10 }; /* daemons take buffers of 1 MiB from the system each time */
 
 /* A page on its way: the new group stores it, and tells the digest of what it has then. */
 struct tsm_flight {
@@ -65,6 +66,8 @@ struct tsm_flight {
     struct tsm_portion_request check;
     struct tsm_portion_page page, copy;
     struct tsm_buf room, from, answer; /* of the page, the cursor of the check, and the copy */
+    uint64_t most;                     /* the bytes that the page could have had */
+    int64_t took;                      /* to store it */
     int rc;
     atomic_bool ended;
 };
@@ -79,7 +82,8 @@ struct tsm_move_mirror {
     struct tsm_arena names;
     struct tsm_flight flights[TSM_FLIGHTS]; /* a ring */
     uint64_t started, landed;
-    bool differs;            /* the copy of a page that has landed */
+    uint64_t page_bytes, quick_pages; /* the present size, and how many in a row were quick */
+    bool differs;                     /* the copy of a page that has landed */
     struct tsm_buf deferred; /* records of the source's tap that the target does not have yet */
     int64_t followed;        /* monotonic: when the target's tap was read */
     struct tsm_move_progress progress;
