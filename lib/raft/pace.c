@@ -29,6 +29,11 @@ unsigned tsm_pace_allow(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
     return n;
 }
 
+bool tsm_pace_is_blocked(const struct tsm_raft_pace *p, uint64_t match)
+{
+    return match == p->match && p->wait > WAIT_FIRST_MS;
+}
+
 void tsm_pace_on_send(struct tsm_raft_pace *p, uint64_t index)
 {
     p->sent = index;

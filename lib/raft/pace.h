@@ -28,6 +28,8 @@ struct tsm_raft_pace {
  * to a follower that has made no progress. `match` is the follower's last acknowledged index. */
 unsigned tsm_pace_allow(struct tsm_raft_pace *p, uint64_t now, uint64_t match,
                         const struct raft_append_entries *a);
+/* Whether the same entries have been lost twice. */
+bool tsm_pace_is_blocked(const struct tsm_raft_pace *p, uint64_t match);
 /* Records that entries or a checkpoint were sent, up to this index. */
 void tsm_pace_on_send(struct tsm_raft_pace *p, uint64_t index);
 /* Records a response. Returns true if the member has lost entries that it had acknowledged. */

@@ -47,7 +47,8 @@ void tsm_replica_pace(struct tsm_replica *r, struct raft_message *m)
     struct tsm_replica_follower *f = tsm_replica_follower(r, m->server_id, &match);
     if (!f)
         return;
-    if (f->pace.sent > match && r->now >= f->pulse_at) {
+    /* A leader whose entries do not get through, as with a wrong MTU, must not seem alive. */
+    if (f->pace.sent > match && r->now >= f->pulse_at && !tsm_pace_is_blocked(&f->pace, match)) {
         struct tsm_raft_message pulse = {.core = *m};
         make_heartbeat(r, &pulse.core, 0, 0);
         tsm_replica_send(r, &pulse);

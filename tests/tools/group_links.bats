@@ -17,3 +17,7 @@ scene() {
     [ -z "$SANITIZER" ] || skip "the name server is preloaded"
     scene nameless
 }
+
+@test "a leader whose large packets are dropped is replaced" {
+    scene black_hole
+}

@@ -3,6 +3,7 @@
 import base64
 import os
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -55,4 +56,19 @@ def nameless() -> None:
             wait_until(lambda: all(n.write("d", "m v=2")[0] == 204 for n in group.nodes), "writes")
 
 
-{"narrow": narrow, "nameless": nameless}[sys.argv[1]]()
+def black_hole() -> None:
+    """The followers get only small packets, so the leader commits nothing after a large entry."""
+    subprocess.run("ip link set lo mtu 9000".split(), check=True)
+    nodes = [Node(name, "--backup-bind=none", "--election-timeout=1s") for name in "abc"]
+    with Group(nodes) as group:
+        leader = group.leader()
+        leader.execute("CREATE DATABASE d")
+        others = [node for node in group.nodes if node is not leader]
+        for node in others:
+            rule = f"-p tcp --dport {node.raft.split(':')[1]} -m length --length 4000:65535"
+            subprocess.run(["iptables", "-A", "INPUT", *rule.split(), "-j", "DROP"], check=True)
+        leader.write("d", f'm v="{os.urandom(30000).hex()}"')
+        wait_until(lambda: others[0].write("d", "n v=1")[0] == 204, "another leader")
+
+
+{"narrow": narrow, "nameless": nameless, "black_hole": black_hole}[sys.argv[1]]()
