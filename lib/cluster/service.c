@@ -361,6 +361,8 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     size_t bytes = memory_of(points, text->cap);
     int rc = tsm_node_check_level(n, &to->id, to->map.known, &err);
     if (rc == TSM_OK)
+        rc = tsm_node_check_ages(n, to, points, &err);
+    if (rc == TSM_OK)
         rc = tsm_files_admit_write(n->files, to->database, to->rp, points, &err);
     if (rc == TSM_OK)
         rc = admit(n, to->database, to->rp, points, bytes, to->has_room ? HAS_WAITED : IS_REFUSED,
