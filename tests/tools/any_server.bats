@@ -92,3 +92,20 @@ ROWS=(
     host=$(url 1),$(url 0) via status
     kill -CONT "${pids[1]}"
 }
+
+@test "status names a node whose --map has only retired addresses" {
+    take_ports 4
+    start_node 0 --map "$(url 0)" --role meta
+    ready 0
+    start_node 1 --map "$(url 0)"
+    ready 1 --groups 1
+    stop 0
+    mv node0 node3
+    start_node 3 --map "$(url 3)" --role meta
+    is_named() {
+        sleep 1
+        run tsm-cluster -H "$(url 3)" status
+        [[ $status -eq 3 && $output == *"--map answers"* ]]
+    }
+    wait_until is_named
+}

@@ -77,6 +77,10 @@ static int find_trouble(struct tsm_data_node *n, bool others, struct tsm_err *er
     tsm_node_find_stall(n, err); /* the other shards can be written */
     if (err->msg[0] || check_writing(n, err) == TSM_OK)
         tsm_watch_trouble(others ? n->sharding.watch : NULL, err);
+    if (!err->msg[0] && tsm_follower_is_lost(n->sharding.follower))
+        tsm_err_set(err, TSM_EBUSY,
+                    "no address in this node's --map answers, so its users and databases may be "
+                    "out of date");
     pthread_mutex_lock(&n->mutex);
     if (!err->msg[0] && n->expiry.warning.code)
         *err = n->expiry.warning;

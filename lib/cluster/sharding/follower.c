@@ -39,7 +39,7 @@ struct tsm_follower {
     atomic_bool known, first_group; /* whether the first group has told that it is this one */
     atomic_bool probed;             /* by tsm_node_find_first() */
     struct tsm_freshness copy;
-    atomic_bool refused;
+    atomic_bool refused, lost;
     int64_t answered, claim_at; /* monotonic */
     bool told;                  /* that it does not answer */
     uint64_t moving;            /* the oldest move that holds points: struct tsm_placement.move */
@@ -438,6 +438,11 @@ bool tsm_follower_is_refused(const struct tsm_follower *f)
     return atomic_load(&f->refused);
 }
 
+bool tsm_follower_is_lost(const struct tsm_follower *f)
+{
+    return f && atomic_load(&f->lost);
+}
+
 bool tsm_follower_is_elsewhere(const struct tsm_follower *f)
 {
     return f && !atomic_load(&f->first_group);
@@ -497,6 +502,8 @@ static int64_t tend(void *follower, int rc, struct tsm_err *err)
         tsm_node_say(n->node, "%s; asking again", err->msg);
         f->told = true;
     }
+    atomic_store(&f->lost, !first && atomic_load(&f->copy.silent) &&
+                               tsm_monotonic() - f->answered > 3 * PATIENCE);
     return (atomic_load(&f->known) || f->told ? LOOK_MS : SOON_MS) * TSM_MSEC;
 }
 

@@ -130,6 +130,8 @@ bool tsm_follower_has_url(const struct tsm_follower *f, struct tsm_str url);
 bool tsm_follower_is_elsewhere(const struct tsm_follower *f);
 /* Returns true if the metadata group has rejected this node, as when a recovery left it out. */
 bool tsm_follower_is_refused(const struct tsm_follower *f);
+/* Whether no address of --map has answered for half a minute. f may be NULL. */
+bool tsm_follower_is_lost(const struct tsm_follower *f);
 /* Updates this node's catalog and cluster map with all changes that the metadata group has
  * acknowledged. Returns TSM_EBUSY if that group is down. */
 int tsm_follower_catch_up(struct tsm_follower *f, struct tsm_err *err);
