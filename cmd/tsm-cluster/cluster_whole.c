@@ -15,6 +15,7 @@
 #include "cli/server.h"
 #include "meta/succession.h"
 #include "net/client/remote_copy.h"
+#include "net/client/remote_reserve.h"
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"
 

@@ -31,9 +31,4 @@ int tsm_remote_copy_fetch(struct tsm_remote_copy *c, const struct tsm_fs *fs, co
                           const char *scratch, struct tsm_err *err);
 void tsm_remote_copy_close(struct tsm_remote_copy *c); /* accepts and leaves a zeroed struct */
 
-/* The bytes that a backup must leave free at `path`: 0, unless the data is on that disk. Asks the
- * daemon at opt.url, or without a URL that of `dir`. If it does not tell, `dir` has the default. */
-uint64_t tsm_backup_find_reserve(const struct tsm_fs *fs, struct tsm_client_options opt,
-                                 const char *dir, const char *path);
-
 #endif
