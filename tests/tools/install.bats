@@ -45,6 +45,7 @@ run_make() {
     while read -r program arguments; do
         echo "$program $arguments"
         [ -x "$there$program" ]
+        [[ $arguments != backup-raftd* ]] || program=tsm-raftd # whose settings the backup takes
         [[ $arguments != *-c* || $arguments == *"-c /opt/tsm/etc/tsmkit/$(basename "$program").yaml"* ]]
     done <"$BATS_TEST_TMPDIR/commands"
     [ -e "$there/opt/tsm/etc/tsmkit/tsm-raftd.yaml" ]
