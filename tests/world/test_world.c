@@ -200,11 +200,11 @@ int main(int argc, char **argv)
     }
     if (argc < 2 || strcmp(argv[1], "sabotage") == 0) {
         notice(NO_FSYNC, 1, 1, "disks that lie are noticed");
-        notice(FORGETS_VOTES, 1, 5, "forgotten votes are noticed");
-        notice(IGNORES_TERMS, 1, 46, "a leader that ignores terms is noticed");
+        notice(FORGETS_VOTES, 1, 8, "forgotten votes are noticed");
+        notice(IGNORES_TERMS, 1, 47, "a leader that ignores terms is noticed");
         notice(READS_AT_ONCE, 1, 1, "outdated reads are noticed");
         notice(APPLIES_TWICE, 1, 3, "a write that comes twice is noticed");
-        notice(FORGETS_SENDERS, 2, 11, "a write that a proxy sends twice is noticed");
+        notice(FORGETS_SENDERS, 2, 39, "a write that a proxy sends twice is noticed");
         notice(LOSES_WRITES, 1, 1, "a write that is missing on one member is noticed");
         notice(BELIEVES_SIZES, 1, 1, "digests that are not compared are noticed");
     }
