@@ -151,6 +151,9 @@ void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_argumen
     o->measurement = tsm_str_of(a->measurement ? a->measurement : a->measurement_column);
     o->measurement_column = a->measurement_column != NULL;
     o->tags = tsm_str_of(a->tags);
+    o->file_tag = tsm_str_of(a->file_tag);
+    if (a->file_tag && (!tsm_csv_fits_key(o->file_tag) || strcmp(a->file_tag, "time") == 0))
+        tsm_usage(p, "option --file-tag: no tag can be named '%s'", a->file_tag);
     if (a->duplicates)
         o->duplicates = strcmp(a->duplicates, "keep") == 0 ? TSM_CSV_KEEP_ALL : TSM_CSV_KEEP_LAST;
     o->fields = tsm_str_of(a->fields);

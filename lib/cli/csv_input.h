@@ -8,7 +8,7 @@
 
 /* The unparsed values of the command-line options for input files; NULL if not given. */
 struct tsm_csv_arguments {
-    const char *format, *precision;
+    const char *format, *precision, *file_tag;
     const char *measurement, *measurement_column, *tags, *duplicates, *fields, *types, *time,
         *time_format, *date_order, *first_year, *time_zone, *time_zone_column, *decimal, *null,
         *separator, *trim, *skip, *columns, *encoding, *line_end, *units, *short_rows, *long_rows,
@@ -34,6 +34,8 @@ struct tsm_csv_arguments {
     {0, "tags", TSM_OPT_NAMES, "NAMES", \
      "csv, jsonl: columns that are tags, separated by commas", \
      NULL, NULL, &(a)->tags}, \
+    {0, "file-tag", TSM_OPT_STRING, "NAME", \
+     "csv, jsonl: add a tag that holds the name of the file", NULL, NULL, &(a)->file_tag}, \
     {0, "duplicates", TSM_OPT_CHOICE, "HOW", \
      "csv, jsonl: of rows with the same series and time, keep all (numbered by a tag) or the " \
      "last", \

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "csv/files.h"
 #include "csv/history.h"
 #include "csv/json.h"
 #include "csv/series.h"
@@ -152,8 +153,8 @@ static void settle_points(struct tsm_csv *csv, struct tsm_csv_part *part, uint64
     }
 }
 
-int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
-                   struct tsm_err *err)
+static int settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
+                  struct tsm_err *err)
 {
     if (csv->json)
         return tsm_jsonl_settle(csv->json, part, line, err);
@@ -190,6 +191,13 @@ int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line
     part->lines = o->lines;
     part->outcome = (struct tsm_csv_outcome){0};
     return TSM_OK;
+}
+
+int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
+                   struct tsm_err *err)
+{
+    int rc = settle(csv, part, line, err);
+    return rc == TSM_OK ? tsm_csv_settle_among_files(csv, part->points, line, err) : rc;
 }
 
 struct tsm_str tsm_csv_header(const struct tsm_csv *csv)
@@ -255,6 +263,7 @@ void tsm_csv_close(struct tsm_csv *csv)
         tsm_csv_report_repeats(csv);
         tsm_csv_report_odd_lines(csv);
     }
+    tsm_csv_end_among_files(csv);
     tsm_csv_table_free(csv->table);
     release_sample(csv);
     tsm_buf_release(&csv->preface);

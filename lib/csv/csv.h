@@ -27,10 +27,18 @@ enum tsm_csv_news {
     TSM_CSV_ADVICE,  /* nothing is wrong, but later files may need an option */
 };
 
+/* What the files of a load have written, for csv/files.h. */
+struct tsm_csv_run {
+    struct tsm_csv_repeats seen;
+    struct tsm_csv_period *times; /* of each finished file */
+    size_t n, cap;
+};
+
 /* The file, and where its points go. */
 struct tsm_csv_context {
     const char *name;    /* for messages */
     struct tsm_str stem; /* the measurement when nothing else names one; may be empty */
+    struct tsm_str tag;  /* tells the file from the others, if the options have a file_tag */
     int64_t now;         /* for rows without a time */
     bool live;           /* they get tsm_csv_part.now instead */
     size_t memory;       /* for finding rows that replace each other */
@@ -40,6 +48,7 @@ struct tsm_csv_context {
         uint64_t from, size; /* of the file */
     } rest;
     struct tsm_csv_repeats *samples; /* shared by the files of a load; NULL: there is only one */
+    struct tsm_csv_run *run;         /* the same */
     struct tsm_csv_known *known;
     void (*tell)(void *ctx, enum tsm_csv_news news, const char *message);
     void *ctx;

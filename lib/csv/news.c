@@ -239,6 +239,8 @@ void tsm_csv_tell_json_decisions(struct tsm_csv *csv)
         if (t->columns[i].role == TSM_CSV_TAG)
             tsm_csv_add_name(&tags, t->columns[i].name);
     add_list(&out, "tags", &tags);
+    if (csv->opt->file_tag.n)
+        tsm_csv_add_option(&out, "file-tag", csv->opt->file_tag);
     tsm_csv_tell(csv, TSM_CSV_DECIDED, 0, "--format jsonl%s", tsm_buf_cstr(&out));
     tsm_buf_release(&out);
     tsm_buf_release(&tags);
@@ -260,6 +262,8 @@ void tsm_csv_tell_decisions(struct tsm_csv *csv)
     add_list(&out, "null", &list);
     add_units(csv, &out, &list);
     add_columns(csv, &out, &list);
+    if (csv->opt->file_tag.n)
+        tsm_csv_add_option(&out, "file-tag", csv->opt->file_tag);
     if (csv->opt->duplicates)
         add_word(&out, "duplicates", csv->opt->duplicates == TSM_CSV_KEEP_ALL ? "keep" : "last");
     if (csv->context.tell)

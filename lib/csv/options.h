@@ -39,6 +39,8 @@ struct tsm_csv_options {
     struct tsm_str measurement;
     bool measurement_column;
     struct tsm_str tags;
+    struct tsm_str file_tag; /* the name of a further tag, for tsm_csv_context.tag */
+
     struct tsm_str fields; /* each with an optional type, temp:integer. Empty: all other columns */
     struct tsm_str types;  /* the same, but other columns stay fields */
     struct tsm_str units;  /* of the numbers in some columns: power:W */

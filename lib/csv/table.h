@@ -176,6 +176,10 @@ struct tsm_csv {
     uint64_t doubt;         /* the line of an unchecked row that is likely to clash */
     const char *clash_zone; /* would explain all clashes */
     uint64_t valueless, dropped;
+    /* For csv/files.h. */
+    struct tsm_csv_period settled;
+    struct tsm_csv_count replacing; /* rows that change values of an earlier file */
+    bool uncompared;                /* others may do so, too */
     /* For csv/history.h. */
     struct tsm_csv_period checked; /* points of these times need no comparison with stored rows */
     bool unusual_order;            /* only the dates of the sample have shown their order */

@@ -104,7 +104,7 @@ int tsm_load_reader_init(struct tsm_load_reader *r, const struct tsm_fs *fs,
     r->csv_database = opt->database;
     r->known = (struct tsm_csv_known){
         .ask = opt->describe ? describe : NULL, .fetch = fetch, .ctx = r};
-    r->samples.memory = opt->memory / 8;
+    r->samples.memory = r->run.seen.memory = opt->memory / 8;
     return check_paths(r, err);
 }
 
@@ -379,6 +379,19 @@ static struct tsm_csv_rest rest_of_file(const struct tsm_load_reader *r, struct 
     return (struct tsm_csv_rest){fd, sample.n, fd < 0 ? 0 : st.size};
 }
 
+/* The value for --file-tag is the file's stem, or its path if another file has the same stem. */
+static struct tsm_str tag_of_file(const struct tsm_load_reader *r)
+{
+    struct tsm_str own, other = {0};
+    tsm_load_format_of(r->opt, r->file->name, &own);
+    for (size_t i = 0; i < r->opt->npaths && !tsm_str_eq(own, other); i++) {
+        const char *path = r->opt->paths[i];
+        if (memmem(path, strlen(path), own.p, own.n) && strcmp(path, r->file->name) != 0)
+            tsm_load_format_of(r->opt, path, &other);
+    }
+    return tsm_str_eq(own, other) ? tsm_str_of(r->file->name) : own;
+}
+
 static int begin_csv(struct tsm_load_reader *r, struct tsm_str text, bool complete,
                      struct tsm_err *err)
 {
@@ -394,6 +407,8 @@ static int begin_csv(struct tsm_load_reader *r, struct tsm_str text, bool comple
         .memory = r->opt->memory / 2,
         .rest = rest_of_file(r, tsm_str(text.p, n + rows.n)),
         .samples = r->opt->npaths > 1 ? &r->samples : NULL,
+        .run = r->opt->npaths > 1 ? &r->run : NULL,
+        .tag = r->opt->csv_options.file_tag.n ? tag_of_file(r) : TSM_STR(""),
         .known = &r->known,
         .tell = r->opt->csv_news,
         .ctx = r->opt->ctx,
@@ -627,6 +642,8 @@ void tsm_load_reader_release(struct tsm_load_reader *r)
         tsm_csv_close(f->csv);
     tsm_recoder_release(&r->wide);
     tsm_csv_repeats_release(&r->samples);
+    tsm_csv_repeats_release(&r->run.seen);
+    tsm_free(r->run.times);
     tsm_csv_known_release(&r->known);
     tsm_buf_release(&r->carry);
     tsm_arena_release(&r->arena);

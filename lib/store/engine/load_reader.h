@@ -39,6 +39,7 @@ struct tsm_load_reader {
     struct tsm_str csv_database;       /* where CSV goes */
     struct tsm_csv_known known;        /* of that; only for the thread that writes */
     struct tsm_csv_repeats samples;    /* of the CSV files so far; the same */
+    struct tsm_csv_run run;            /* the same */
     uint64_t text;                     /* bytes of text read or skipped in this file */
     uint64_t whole;                    /* the same, up to the end of the last complete line */
     uint8_t head[TSM_CHECKPOINT_HEAD]; /* the beginning of the text; only with a checkpoint */
