@@ -16,6 +16,9 @@
 /* Each name repeats the keys above it. All names may take this many times the line's length. */
 enum { NAME_GROWTH = 64 };
 
+/* In an outline these bytes, which UTF-8 never has, stand between the keys. */
+enum { MARK_END = 0xf5, MARK_TYPE = 0xf8 };
+
 /* Nodes are stored in the order of the text, so a node's descendants follow it. */
 struct node {
     struct tsm_str key, text;
@@ -26,6 +29,7 @@ struct node {
 
 struct tree {
     struct tsm_jsonl_line *line;
+    bool outline_only; /* nodes are counted, but not stored */
     struct node *nodes;
     size_t n, cap, most;
     size_t open[TSM_JSONL_DEPTH], depth;
@@ -37,8 +41,16 @@ struct tree {
 
 /* ---- yajl's callbacks, which return 0 to stop the parser ---- */
 
-static int add_node(struct tree *t, enum form form, enum tsm_type type, struct tsm_str text)
+/* The result stays valid, as build_tree() has reserved room for the whole line. */
+static inline struct tsm_str keep(struct tsm_buf *buf, struct tsm_str text)
 {
+    tsm_buf_str(buf, text);
+    return tsm_str((const char *)buf->data + buf->len - text.n, text.n);
+}
+
+static inline int add_node(struct tree *t, enum form form, enum tsm_type type, struct tsm_str text)
+{
+    struct tsm_jsonl_line *line = t->line;
     if (t->most && t->n == t->most) {
         tsm_err_set(t->err, TSM_EPARSE, "more than %zu values: give more --memory", t->most);
         return 0;
@@ -49,9 +61,16 @@ static int add_node(struct tree *t, enum form form, enum tsm_type type, struct t
     }
     if (form != SCALAR)
         t->open[t->depth++] = t->n;
-    TSM_GROW(t->nodes, t->n + 1, t->cap);
-    t->nodes[t->n] = (struct node){t->key, tsm_arena_str(&t->line->arena, text), form, type,
-                                   t->n + 1};
+    tsm_buf_byte(&line->outline, (uint8_t)(form == SCALAR ? MARK_TYPE | type : MARK_END + form));
+    if (type != TSM_NONE) {
+        TSM_GROW(line->values, line->nvalues + 1, line->capvalues);
+        line->values[line->nvalues++] = text = keep(&line->texts, text);
+        tsm_buf_byte(&line->texts, '\0');
+    }
+    if (!t->outline_only) {
+        TSM_GROW(t->nodes, t->n + 1, t->cap);
+        t->nodes[t->n] = (struct node){t->key, text, form, type, t->n + 1};
+    }
     t->n++;
     t->key = TSM_STR("");
     return 1;
@@ -80,7 +99,7 @@ static int on_string(void *tree, const unsigned char *text, size_t n)
 static int on_key(void *tree, const unsigned char *text, size_t n)
 {
     struct tree *t = tree;
-    t->key = tsm_arena_str(&t->line->arena, tsm_str((const char *)text, n));
+    t->key = keep(&t->line->outline, tsm_str((const char *)text, n));
     return 1;
 }
 
@@ -97,7 +116,10 @@ static int on_array(void *tree)
 static int on_end(void *tree)
 {
     struct tree *t = tree;
-    t->nodes[t->open[--t->depth]].end = t->n;
+    tsm_buf_byte(&t->line->outline, MARK_END);
+    t->depth--;
+    if (!t->outline_only)
+        t->nodes[t->open[t->depth]].end = t->n;
     return 1;
 }
 
@@ -164,8 +186,11 @@ static int build_tree(struct tree *t, struct tsm_str text)
         return tsm_err_set(t->err, TSM_EPARSE, "not a JSON object; " ONE_OBJECT);
     if (!tsm_utf8_valid(text))
         return tsm_err_set(t->err, TSM_EPARSE, "invalid UTF-8: convert the input with iconv");
-    if (has_lone_surrogate(text))
+    if (memchr(text.p, '\\', text.n) && has_lone_surrogate(text))
         return tsm_err_set(t->err, TSM_EPARSE, "a \\u escape is half of a surrogate pair");
+    t->line->outline.len = t->line->texts.len = t->line->nvalues = 0;
+    tsm_buf_room(&t->line->outline, text.n);
+    tsm_buf_room(&t->line->texts, text.n);
     yajl_handle parser = yajl_alloc(&callbacks, &memory, t);
     /* yajl's own checks would pass overlong UTF-8, and an unclosed string after the object. */
     yajl_config(parser, yajl_dont_validate_strings, 1);
@@ -291,6 +316,13 @@ int tsm_jsonl_parse(struct tsm_jsonl_line *line, struct tsm_str text, size_t mos
     return rc;
 }
 
+bool tsm_jsonl_outline(struct tsm_jsonl_line *line, struct tsm_str text, size_t most)
+{
+    struct tree t = {.line = line, .most = most, .outline_only = true};
+    text = tsm_csv_trim(text);
+    return text.n && build_tree(&t, text) == TSM_OK;
+}
+
 void tsm_jsonl_line_release(struct tsm_jsonl_line *line)
 {
     for (size_t i = 0; i < line->n; i++) {
@@ -299,6 +331,9 @@ void tsm_jsonl_line_release(struct tsm_jsonl_line *line)
             tsm_map_release(&line->objects[i].names[s]);
     }
     tsm_free(line->objects);
+    tsm_free(line->values);
+    tsm_buf_release(&line->outline);
+    tsm_buf_release(&line->texts);
     tsm_arena_release(&line->arena);
     *line = (struct tsm_jsonl_line){0};
 }

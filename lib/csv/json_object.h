@@ -33,6 +33,12 @@ struct tsm_jsonl_object {
 struct tsm_jsonl_line {
     struct tsm_jsonl_object *objects;
     size_t n, cap;
+    /* The outline encodes the keys, nesting and types. Lines with equal outlines have equal
+     * members, except for their texts. These are in `values`, in the same order. */
+    struct tsm_buf outline;
+    struct tsm_str *values;
+    size_t nvalues, capvalues;
+    struct tsm_buf texts;
     struct tsm_arena arena;
 };
 
@@ -42,6 +48,8 @@ struct tsm_str tsm_jsonl_take_line(struct tsm_str *text);
  * limits the number of values, unless it is 0. After TSM_EPARSE the line has no objects. */
 int tsm_jsonl_parse(struct tsm_jsonl_line *line, struct tsm_str text, size_t most,
                     struct tsm_err *err);
+/* Sets only the outline and the values, which is faster. Returns false for an invalid line. */
+bool tsm_jsonl_outline(struct tsm_jsonl_line *line, struct tsm_str text, size_t most);
 void tsm_jsonl_line_release(struct tsm_jsonl_line *line);
 
 /* These functions look up a JSON value by name, or return NULL. tsm_jsonl_get() searches one
