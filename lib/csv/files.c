@@ -56,16 +56,25 @@ static int add_tag(struct tsm_csv *csv, struct tsm_points *points, struct tsm_er
                  : TSM_OK;
 }
 
+const char *tsm_csv_free_file_tag(struct tsm_csv *csv, const struct tsm_point *p,
+                                  struct tsm_arena *arena)
+{
+    const struct tsm_str measurement = tsm_csv_measurement_of(p, arena);
+    const char *tag = "file";
+    while ((csv->table && tsm_csv_column(csv->table, tsm_str_of(tag))) ||
+           tsm_csv_known_get(csv->context.known, measurement, tsm_str_of(tag)))
+        tag = tsm_arena_printf(arena, "%s_", tag);
+    return tag;
+}
+
 static void report(struct tsm_csv *csv, bool all)
 {
-    const char *tag = "file";
-    while (csv->table && tsm_csv_column(csv->table, tsm_str_of(tag)))
-        tag = tsm_arena_printf(&csv->arena, "%s_", tag);
     tsm_csv_tell(csv, TSM_CSV_LOSS, csv->replacing.line,
                  "this row replaces different values of an earlier file (%s%" PRIu64
                  " in all); if each file is a source of its own, %s --file-tag %s",
                  all ? "" : "at least ", csv->replacing.n,
-                 csv->context.known->ask ? "load them into a new measurement with" : "give", tag);
+                 csv->context.known->ask ? "load them into a new measurement with" : "give",
+                 csv->advised_tag);
 }
 
 /* Files may have different columns, so each field is compared by itself. */
@@ -94,6 +103,7 @@ static void compare(struct tsm_csv *csv, const struct tsm_points *points, uint64
         if (!replaces || csv->replacing.n++)
             continue;
         csv->replacing.line = line + p->line;
+        csv->advised_tag = tsm_csv_free_file_tag(csv, p, &csv->arena);
         if (csv->context.live) /* its end may never come */
             report(csv, false);
     }

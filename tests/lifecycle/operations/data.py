@@ -131,6 +131,27 @@ def load_csv(w, rng):
     return True
 
 
+@operation(POINTS, modern=True)
+def load_json_files(w, rng):
+    """The files share their times, and only their names tell the hosts."""
+    key = some_key(w, rng)
+    write_late(w, rng, key)  # so i has integers
+    name, _ = split_series(key.series)
+    escaped = name.replace(",", r"\,").replace(" ", r"\ ")
+    folder = w.machine.path("hosts")
+    folder.mkdir()
+    paths = [folder / "a.jsonl", folder / "b.jsonl"]
+    lines = ""
+    for path in paths:
+        rows = [{"time": key.time + n, "i": rng.randrange(99)} for n in range(2)]
+        path.write_text("\n".join(map(json.dumps, rows)))
+        lines += "".join(f"{escaped},host={path.stem} i={r['i']}i {r['time']}\n" for r in rows)
+    place = "-d", w.site.dir, "-b", key.db, "-p", key.rp, "--measurement", name
+    w.machine.run("tsm-ingest", *place, "--precision", "ns", "--file-tag", "host", *paths)
+    w.model.points |= parse(lines, key.db, key.rp)
+    return True
+
+
 @operation(POINTS, early=True, cluster=True)
 def delete(w, rng):
     key = some_key(w, rng)
