@@ -1,4 +1,5 @@
-/* csv/json_points.c: turns JSON lines into points. A line is accepted or rejected as a whole. */
+/* csv/json_points.c: turns JSON lines into points. A line that loses a value or an object is
+ * reported as rejected, but its other values are stored. */
 #include <inttypes.h>
 
 #include "base/alloc.h"
@@ -31,17 +32,29 @@ struct undo {
     unsigned bits;
 };
 
+/* The values that one key of one measurement has in the first lines. */
+struct tally {
+    unsigned types[TSM_TYPES], quoted; /* numbers in quotes count only in `quoted` */
+};
+
 struct tsm_jsonl {
     struct tsm_csv *csv;
     struct rule *rules;
     size_t nrules, caprules;
     struct tsm_map rule_names;
-    bool sampled;    /* true once the time was looked for in a sample */
-    bool recent;     /* true once a time was after 1980 */
-    int64_t arrival; /* the last time of arrival that a point got, or 0 */
-    bool told_of_name, told_of_time, told_of_quotes;
+    bool sampled;            /* true once the time was looked for in a sample */
+    bool recent;             /* true once a time was after 1980 */
+    int64_t arrival;         /* the last time of arrival that a point got, or 0 */
+    uint64_t dated, undated; /* the objects so far with their own time, and with that of arrival */
+    size_t sample_dated, sample_objects;
+    struct tally *tallies;
+    size_t captallies;
+    struct tsm_map tally_names, quoted_names;
+    struct tsm_buf quoted; /* the value of --types that converts all numbers in quotes */
+    bool told_of_name, told_of_time, told_of_quotes, new_quotes;
+    struct tsm_err loss;      /* why the current line is reported, if its code is set */
     struct tsm_csv_scan scan; /* reads the times, once there is a table */
-    struct undo *undo;        /* what the current line has recorded */
+    struct undo *undo;        /* what the current object has recorded */
     size_t nundo, capundo;
 
     /* These describe the current object. */
@@ -107,6 +120,29 @@ static bool wants_arrival(const struct tsm_jsonl *j)
     return tsm_str_eq(j->csv->opt->time, TSM_STR("now"));
 }
 
+static bool resembles_time(const struct tsm_jsonl_member *m)
+{
+    return tsm_csv_resembles_time(m->text) && !tsm_csv_is_version(m->name, m->text, false);
+}
+
+/* Returns true if neither --time nor a plain name, such as "ts", vouches for the table's time. */
+static bool is_time_guessed(const struct tsm_csv *csv)
+{
+    return !csv->opt->time.n &&
+           tsm_csv_time_name(csv->table->columns[csv->table->time].name) != TSM_CSV_NAMES_TIME;
+}
+
+/* Returns true if the lines with times are exceptions in a pipe, so that others need none. A single
+ * line without a time may be a greeting, and a single one with a time may be a status report. */
+static bool is_time_optional(const struct tsm_jsonl *j)
+{
+    const bool single = j->dated <= 1 && j->sample_dated <= 1;
+    if (!j->csv->context.live || j->csv->opt->time.n)
+        return false;
+    return j->undated > 1 || 2 * j->sample_dated < j->sample_objects ||
+           (is_time_guessed(j->csv) ? j->undated || single : j->undated && single);
+}
+
 /* The search for a time is too slow to repeat on each line of an input that has none. */
 static bool may_have_time(const struct tsm_jsonl *j)
 {
@@ -114,9 +150,30 @@ static bool may_have_time(const struct tsm_jsonl *j)
     bool may = opt->time.n || opt->times.format;
     for (size_t i = 0; i < j->object->n && !may; i++) {
         const struct tsm_jsonl_member *m = &j->object->members[i];
-        may = tsm_csv_resembles_time(m->text) || tsm_csv_time_name(m->name) == TSM_CSV_NAMES_TIME;
+        may = resembles_time(m) || tsm_csv_time_name(m->name) == TSM_CSV_NAMES_TIME;
     }
     return may && !wants_arrival(j);
+}
+
+/* Looks for the time in a line, if none is known or only exceptional lines have suggested one. */
+static int detect_late(struct tsm_jsonl *j, struct tsm_str text)
+{
+    struct tsm_csv *csv = j->csv;
+    struct tsm_csv_table *old = csv->table;
+    if ((old && (tsm_jsonl_find(j->object, old->columns[old->time].name) || old->ntags ||
+                 !is_time_guessed(csv) || !is_time_optional(j))) ||
+        !may_have_time(j))
+        return TSM_OK;
+    csv->table = NULL;
+    int rc = tsm_jsonl_detect(csv, text, &j->cause);
+    if (!csv->table) {
+        csv->table = old;
+    } else if (old) {
+        tsm_csv_scan_end(&j->scan);
+        j->scan = (struct tsm_csv_scan){0};
+        tsm_csv_table_free(old);
+    }
+    return rc;
 }
 
 /* Times of arrival always increase, so that no line replaces another. */
@@ -126,11 +183,11 @@ static int take_arrival(struct tsm_jsonl *j, int64_t *time)
     const struct tsm_str key = csv->table ? csv->table->columns[csv->table->time].name
                                           : csv->opt->time;
     if (!wants_arrival(j)) {
-        if (key.n)
+        if (key.n && !is_time_optional(j))
             return REJECT(j, "no time in '%.*s': name another key by --time, or give --time now",
                           TSM_CSV_SHOWN(key));
         for (size_t i = 0; i < j->object->n; i++)
-            if (tsm_csv_resembles_time(j->object->members[i].text))
+            if (resembles_time(&j->object->members[i]))
                 return REJECT(j, "if '%.*s' is the time, name it by --time; else give --time now",
                               TSM_CSV_SHOWN(j->object->members[i].name));
         if (!csv->context.live)
@@ -159,7 +216,7 @@ static bool is_other_time(const struct tsm_jsonl_member *m, const struct tsm_jso
     enum { DIGITS = 10, DECADE = 3652 * 86400 };
     int64_t seconds;
     if (m->section != TSM_JSONL_TOP || m->depth > chosen->depth ||
-        tsm_str_eq(m->text, chosen->text) || !tsm_csv_resembles_time(m->text))
+        tsm_str_eq(m->text, chosen->text) || !resembles_time(m))
         return false;
     if (tsm_str_eq(m->name, TSM_STR("time")))
         return true;
@@ -197,7 +254,11 @@ static int read_time(struct tsm_jsonl *j, int64_t *time, int64_t *later)
 {
     const struct tsm_csv_table *t = j->csv->table;
     struct tsm_csv_scan *s = &j->scan;
-    if (!t || !tsm_jsonl_find(j->object, t->columns[t->time].name))
+    const struct tsm_jsonl_member *m = t ? tsm_jsonl_find(j->object, t->columns[t->time].name)
+                                         : NULL;
+    /* In other messages, a key such as response_time may hold a duration. */
+    if (!m || (j->undated && m->type == TSM_FLOAT && !t->times.format && !resembles_time(m) &&
+               is_time_guessed(j->csv)))
         return take_arrival(j, time);
     if (!s->table)
         tsm_csv_scan_begin(s, t, TSM_STR(""), NULL);
@@ -232,6 +293,15 @@ static enum tsm_type choose_type(enum tsm_type written, unsigned known)
     return written;
 }
 
+/* Returns the type that keeps all digits of a number that is too long for a float. */
+static enum tsm_type exact_type(struct tsm_str text)
+{
+    union tsm_value v;
+    return tsm_parse_int(text, &v.i)    ? TSM_INTEGER
+           : tsm_parse_uint(text, &v.u) ? TSM_UNSIGNED
+                                        : TSM_STRING;
+}
+
 /* Sets the value of a field that has its name and type. `given`: an option has chosen the type. */
 static int convert(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bool given,
                    struct tsm_field *f)
@@ -253,13 +323,9 @@ static int convert(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bool g
                       tsm_type_name(f->type), TSM_CSV_SHOWN(f->name), TSM_CSV_SHOWN(text));
     if (f->type != TSM_FLOAT || given || !tsm_csv_loses_digits(text, f->value.f))
         return TSM_OK;
-    union tsm_value v;
-    const enum tsm_type exact = tsm_parse_int(text, &v.i)    ? TSM_INTEGER
-                                : tsm_parse_uint(text, &v.u) ? TSM_UNSIGNED
-                                                             : TSM_STRING;
     return REJECT(
         j, "a float would lose digits of %.*s: for a new field give%s, or else :float to round",
-        TSM_CSV_SHOWN(text), types_option(j, m->name, exact));
+        TSM_CSV_SHOWN(text), types_option(j, m->name, exact_type(text)));
 }
 
 /* The words of --null count in any field. The usual ones, such as N/A, are valid strings. */
@@ -271,13 +337,98 @@ static bool is_missing(const struct tsm_csv *csv, struct tsm_str text, enum tsm_
     return !text.n || tsm_csv_is_null(csv, text);
 }
 
+static struct tally *find_tally(struct tsm_jsonl *j, struct tsm_str name, bool add)
+{
+    tsm_buf_reset(&j->key);
+    tsm_buf_printf(&j->key, "%" PRIx64 " ", tsm_hash(j->series.measurement));
+    tsm_buf_str(&j->key, name);
+    const struct tsm_str key = tsm_buf_view(&j->key);
+    uint32_t at = tsm_map_get(&j->tally_names, key, tsm_hash(key));
+    if (at == TSM_MAP_NONE && add) {
+        at = (uint32_t)j->tally_names.used;
+        TSM_GROW(j->tallies, (size_t)at + 1, j->captallies);
+        j->tallies[at] = (struct tally){0};
+        tsm_map_put(&j->tally_names, tsm_arena_str(&j->csv->arena, key), tsm_hash(key), at);
+    }
+    return at == TSM_MAP_NONE ? NULL : &j->tallies[at];
+}
+
+/* Counts the times and types of the first lines, so that an odd one does not decide for all. */
+static void survey(struct tsm_jsonl *j, struct tsm_str lines)
+{
+    enum { OBJECTS = 1000 };
+    const struct tsm_csv_table *t = j->csv->table;
+    struct tsm_jsonl_line line = {0};
+    double number;
+    for (size_t seen = 0; lines.n && seen < OBJECTS; seen += line.n) {
+        tsm_jsonl_parse(&line, tsm_jsonl_take_line(&lines), j->csv->layout.most, NULL);
+        for (size_t i = 0; i < line.n; i++) {
+            const struct tsm_jsonl_object *o = &line.objects[i];
+            const struct tsm_jsonl_member *m;
+            j->series.measurement = tsm_jsonl_measurement(j->csv, o, &m);
+            j->sample_objects += t != NULL;
+            j->sample_dated += t && tsm_jsonl_find(o, t->columns[t->time].name);
+            for (size_t k = 0; k < o->n && j->series.measurement.n <= TSM_KEY_MAX; k++) {
+                m = &o->members[k];
+                if (m->section == TSM_JSONL_TAGS || is_missing(j->csv, m->text, TSM_FLOAT))
+                    continue;
+                struct tally *tally = find_tally(j, m->name, true);
+                if (m->type == TSM_STRING && tsm_parse_float(tsm_csv_trim(m->text), &number))
+                    tally->quoted++;
+                else
+                    tally->types[m->type]++;
+            }
+        }
+    }
+    tsm_jsonl_line_release(&line);
+}
+
+/* Returns the type of a new field: that of its first value, unless another is more frequent. */
+static enum tsm_type usual_type(const struct tally *tally, enum tsm_type first)
+{
+    enum tsm_type best = first;
+    for (enum tsm_type t = TSM_FLOAT; tally && t < TSM_TYPES; t++)
+        if (tally->types[t] > tally->types[best] + tally->quoted)
+            best = t;
+    return best;
+}
+
+static void note_quotes(struct tsm_jsonl *j, const struct tsm_jsonl_member *m)
+{
+    const uint64_t hash = tsm_hash(m->name);
+    double number;
+    if (!tsm_parse_float(tsm_csv_trim(m->text), &number) ||
+        tsm_map_get(&j->quoted_names, m->name, hash) != TSM_MAP_NONE)
+        return;
+    tsm_map_put(&j->quoted_names, tsm_arena_str(&j->csv->arena, m->name), hash, 0);
+    tsm_csv_add_name(&j->quoted, m->name);
+    tsm_buf_printf(
+        &j->quoted, ":%s",
+        tsm_type_name(tsm_csv_loses_digits(m->text, number) ? exact_type(m->text) : TSM_FLOAT));
+    j->new_quotes = true;
+}
+
+/* tsm_csv_tell() would cut a long list short. */
+static void tell_of_quotes(struct tsm_jsonl *j)
+{
+    const struct tsm_csv_context *context = &j->csv->context;
+    if (!j->new_quotes || !context->tell)
+        return;
+    j->new_quotes = false;
+    tsm_buf_reset(&j->key);
+    tsm_buf_printf(&j->key,
+                   "%s: numbers in quotes are stored as strings; new fields convert them with",
+                   context->name);
+    tsm_csv_add_option(&j->key, "types", tsm_buf_view(&j->quoted));
+    context->tell(context->ctx, TSM_CSV_HINT, tsm_buf_cstr(&j->key));
+}
+
 static int add_field(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, struct tsm_str name,
                      enum tsm_type given, unsigned known)
 {
     struct tsm_points *out = j->part->points;
     struct tsm_field f = {.name = tsm_arena_str(&out->arena, name),
                           .type = given == TSM_NONE ? choose_type(m->type, known) : given};
-    double number;
     if (is_missing(j->csv, m->text, f.type))
         return TSM_OK;
     if (m->section == TSM_JSONL_TOP && tsm_jsonl_get(j->object, TSM_JSONL_FIELDS, m->name))
@@ -292,14 +443,18 @@ static int add_field(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, stru
                          m->text.p, types_option(j, m->name, TSM_STRING));
         return TSM_OK;
     }
-    if (new_string && tsm_parse_float(m->text, &number) && once(&j->told_of_quotes))
-        tsm_csv_tell(j->csv, TSM_CSV_HINT, j->line,
-                     "numbers in quotes are stored as strings; a new field converts them with%s",
-                     types_option(j, m->name, TSM_FLOAT));
-    int rc = convert(j, m, given != TSM_NONE, &f);
+    const struct tally *tally = known || given != TSM_NONE ? NULL : find_tally(j, m->name, false);
+    /* Strings such as "true" fit a field that begins with a boolean. */
+    if (m->type != TSM_BOOLEAN || usual_type(tally, f.type) != TSM_STRING)
+        f.type = usual_type(tally, f.type);
+    if (new_string && f.type == TSM_STRING && !(tally && tally->types[TSM_STRING]))
+        note_quotes(j, m);
     TSM_GROW(out->fields, out->nfields + 1, out->capfields);
-    out->fields[out->nfields++] = f;
-    return rc;
+    if (convert(j, m, given != TSM_NONE, &f) == TSM_OK)
+        out->fields[out->nfields++] = f;
+    else if (!j->loss.code)
+        tsm_err_set(&j->loss, TSM_EPARSE, "a value is left out: %s", j->cause.msg);
+    return TSM_OK;
 }
 
 static void add_tag(struct tsm_jsonl *j, struct tsm_str name, struct tsm_str value)
@@ -362,7 +517,7 @@ static void log_undo(struct tsm_jsonl *j, struct undo entry)
     j->undo[j->nundo++] = entry;
 }
 
-/* A rejected line must not affect the types and duplicates of later ones. */
+/* A rejected object must not affect the types and duplicates of later ones. */
 static void roll_back(struct tsm_jsonl *j)
 {
     while (j->nundo) {
@@ -492,6 +647,15 @@ static int read_members(struct tsm_jsonl *j, bool timed)
     return rc;
 }
 
+/* Telegraf leaves out NaN, so a metric may have "fields":{}, of which flattening leaves nothing. */
+static bool is_empty_metric(const struct tsm_jsonl_object *o, struct tsm_str text)
+{
+    return !o->names[TSM_JSONL_FIELDS].used && o->names[TSM_JSONL_TOP].used == 2 &&
+           (tsm_jsonl_get(o, TSM_JSONL_TOP, TSM_STR("name")) ||
+            tsm_jsonl_get(o, TSM_JSONL_TOP, TSM_STR("measurement"))) &&
+           memmem(text.p, text.n, "\"fields\"", 8);
+}
+
 static int read_object(struct tsm_jsonl *j, struct tsm_str text)
 {
     struct tsm_csv *csv = j->csv;
@@ -502,10 +666,13 @@ static int read_object(struct tsm_jsonl *j, struct tsm_str text)
     int64_t later = 0;
     int rc = read_time(j, &p.time, &later);
     const bool timed = j->arrival == arrival;
-    if (rc != TSM_OK || (rc = read_members(j, timed)) != TSM_OK)
+    if (rc == TSM_OK && !(timed && is_empty_metric(j->object, text)))
+        rc = read_members(j, timed);
+    if (rc != TSM_OK)
         return rc;
+    ++*(timed ? &j->dated : &j->undated);
     p.nfields = (uint32_t)out->nfields - p.first_field;
-    if (!p.nfields && !csv->valueless++)
+    if (!p.nfields && !j->loss.code && !csv->valueless++)
         tsm_csv_tell(csv, TSM_CSV_LOSS, j->line, "lines without a field value are not stored");
     if (!p.nfields || (rc = make_key(j, &p)) != TSM_OK)
         return rc;
@@ -522,27 +689,24 @@ static int read_object(struct tsm_jsonl *j, struct tsm_str text)
 static int read_line(struct tsm_jsonl *j, struct tsm_str text)
 {
     struct tsm_points *out = j->part->points;
-    const size_t npoints = out->n, nfields = out->nfields;
     struct tsm_jsonl_line line = {0};
-    const bool recent = j->recent;
-    j->nundo = 0;
-    int rc = tsm_jsonl_parse(&line, text, j->csv->layout.most, &j->cause);
-    for (size_t i = 0; i < line.n && rc == TSM_OK; i++) {
+    j->loss.code = tsm_jsonl_parse(&line, text, j->csv->layout.most, &j->loss);
+    for (size_t i = 0; i < line.n; i++) {
+        const size_t nfields = out->nfields;
+        const bool recent = j->recent;
+        j->nundo = 0;
         j->object = &line.objects[i];
-        if (i == 0 && !j->csv->table && may_have_time(j))
-            rc = tsm_jsonl_detect(j->csv, text, &j->cause);
-        if (rc == TSM_OK)
-            rc = read_object(j, text);
-    }
-    if (rc != TSM_OK) {
-        out->n = npoints;
+        if ((i > 0 || detect_late(j, text) == TSM_OK) && read_object(j, text) == TSM_OK)
+            continue;
+        if (j->loss.code != TSM_EUSAGE)
+            j->loss = j->cause;
         out->nfields = nfields;
         j->recent = recent;
         roll_back(j);
     }
     j->object = NULL;
     tsm_jsonl_line_release(&line);
-    return rc;
+    return j->loss.code;
 }
 
 int tsm_jsonl_settle(struct tsm_jsonl *j, struct tsm_csv_part *part, uint64_t line,
@@ -551,10 +715,11 @@ int tsm_jsonl_settle(struct tsm_jsonl *j, struct tsm_csv_part *part, uint64_t li
     struct tsm_csv *csv = j->csv;
     j->part = part;
     if (part->text.n && once(&j->sampled)) {
-        int rc = tsm_jsonl_detect(csv, csv->sample.len ? tsm_buf_view(&csv->sample) : part->text,
-                                  err);
+        const struct tsm_str sample = csv->sample.len ? tsm_buf_view(&csv->sample) : part->text;
+        int rc = tsm_jsonl_detect(csv, sample, err);
         if (rc != TSM_OK)
             return tsm_err_wrap(err, rc, "%s", csv->context.name);
+        survey(j, sample);
         tsm_csv_tell_json_decisions(csv);
     }
     while (part->text.n) {
@@ -564,13 +729,16 @@ int tsm_jsonl_settle(struct tsm_jsonl *j, struct tsm_csv_part *part, uint64_t li
         /* Once a pipe is running, one odd message must not end it. */
         if (rc == TSM_EUSAGE && !csv->points && !part->points->n)
             return tsm_err_set(err, rc, "%s:%" PRIu64 ": %s", csv->context.name, j->line,
-                               j->cause.msg);
+                               j->loss.msg);
         if (rc == TSM_OK)
             continue;
         tsm_buf_reset(&j->key);
-        tsm_line_error(&j->key, text, j->cause.msg);
+        tsm_line_error(&j->key, text, j->loss.msg);
         part->reject(part->ctx, part->lines, text, tsm_buf_cstr(&j->key));
     }
+    /* A pipe may never end, so it gets the hint early. */
+    if (csv->context.live && j->new_quotes && once(&j->told_of_quotes))
+        tell_of_quotes(j);
     int rc = csv->table && part->points->n
                  ? tsm_csv_check_overwrite(csv, part->points, tsm_csv_period_of(part->points), err)
                  : TSM_OK;
@@ -585,6 +753,7 @@ struct tsm_jsonl *tsm_jsonl_new(struct tsm_csv *csv)
     add_rules(j, csv->opt->tags, TSM_CSV_TAG);
     add_rules(j, csv->opt->fields, TSM_CSV_FIELD);
     add_rules(j, csv->opt->types, TSM_CSV_FREE);
+    tsm_buf_str(&j->quoted, csv->opt->types);
     return j;
 }
 
@@ -605,6 +774,11 @@ void tsm_jsonl_close(struct tsm_jsonl *j)
             tsm_csv_tell(csv, csv->points ? TSM_CSV_LOSS : TSM_CSV_FAILURE, 0,
                          "no line has a tag or field '%.*s'", TSM_CSV_SHOWN(j->rules[i].name));
     tsm_csv_scan_end(&j->scan);
+    tell_of_quotes(j);
+    tsm_buf_release(&j->quoted);
+    tsm_map_release(&j->quoted_names);
+    tsm_map_release(&j->tally_names);
+    tsm_free(j->tallies);
     tsm_map_release(&j->rule_names);
     tsm_buf_release(&j->key);
     tsm_free(j->series.tags);

@@ -113,13 +113,40 @@ static bool is_edition(const struct tsm_csv_time_sample *s, size_t column)
                             "update updated modified published release extracted exported");
 }
 
+/* Returns true for 2.4.17 and 2024.3.1, but not for 02.04.17 or 2.4.2017. */
+static bool has_version_form(struct tsm_str text)
+{
+    const size_t major = tsm_csv_take_until(&text, '.').n, minor = tsm_csv_take_until(&text, '.').n;
+    return text.n && text.n <= 2 && minor <= 2 && (major == 1 || minor == 1 || text.n == 1);
+}
+
+bool tsm_csv_is_version(struct tsm_str name, struct tsm_str value, bool varies)
+{
+    if (!tsm_csv_has_word(name, "version versions ver revision rev firmware fw software sw build "
+                                "fwversion swversion hwversion appversion builddate buildtime"))
+        return !varies && has_version_form(value) && !tsm_csv_time_name(name);
+    /* In a log of builds, build_started or a changing build_time is the time of the row. */
+    if (tsm_csv_has_word(name, "start started end ended finish finished completed queued"))
+        return false;
+    return !varies || tsm_csv_has_only(name, "firmware fw", "build release date time") ||
+           !(tsm_csv_time_name(name) || tsm_csv_has_word(name, "year month builddate buildtime"));
+}
+
 static void choose(struct tsm_csv_time_sample *s)
 {
     struct tsm_csv_table *t = s->t;
     size_t found = TSM_CSV_NO_COLUMN;
     int best = 0;
     for (size_t i = 0; i < t->ncolumns; i++) {
-        int m = yields_to_date(s, i) ? 1 : merit(t, i, &s->all[i]);
+        struct tsm_csv_candidate *c = &s->all[i];
+        /* A CSV file often has the rows of one date, so only its names count. */
+        const bool varies = !s->csv->json || c->formatted || !tsm_str_eq(c->first, c->last);
+        if (!t->columns[i].annotated && tsm_csv_is_version(t->columns[i].name, c->first, varies))
+            *c = (struct tsm_csv_candidate){0};
+        int m = yields_to_date(s, i) ? 1 : merit(t, i, c);
+        /* A key that few objects have yields to the time of the others. */
+        if (s->csv->json && s->nrows > 2 && c->filled <= 1 + s->nrows / 10)
+            m = m < CONVINCING ? 0 : CONVINCING + (m > 25);
         found = m > best ? i : found;
         best = m > best ? m : best;
     }

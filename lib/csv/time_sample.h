@@ -57,6 +57,12 @@ int tsm_csv_this_year(const struct tsm_csv_time_sample *s);
 const char *tsm_csv_time_option(struct tsm_csv_time_sample *s, const char *name,
                                 struct tsm_str value);
 
+/* ---- time_column.c ---- */
+
+/* Returns true if a value describes software, although it may look like a time. `varies` is true if
+ * other rows are known to have other values. */
+bool tsm_csv_is_version(struct tsm_str name, struct tsm_str value, bool varies);
+
 /* ---- time_parts.c ---- */
 
 /* Chooses a time column that needs a format, such as years. Returns false if there is none. */

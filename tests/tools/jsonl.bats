@@ -42,7 +42,7 @@ has() {
     has disk "disk,name=sda a=1,b=2,c=3 $T"
     printf '{"metrics":[{"fields":{"d":2},%s,{"fields":{"d":"x"},%s]}' "$rest" "$rest" >m.jsonl
     run -3 tsm-ingest m.jsonl
-    has disk "disk,name=sda a=1,b=2,c=3 $T"
+    has disk "disk,name=sda a=1,b=2,c=3,d=2 $T"
 }
 
 @test "nested keys are joined, and may change from line to line" {
@@ -99,7 +99,7 @@ has() {
 
 @test "an integer that a float cannot hold needs --types; stored types and tags then apply" {
     objects '"n":9007199254740993,"id":7'
-    run -3 tsm-ingest m.jsonl
+    run -3 tsm-ingest --tags id m.jsonl
     [[ $output == *'--types n:integer'* ]]
     tsm-ingest --types n:integer --tags id m.jsonl
     objects '"n":"2","id":8' '"n":2.5,"id":8'
@@ -110,7 +110,7 @@ has() {
 @test "numbers in quotes stay strings unless the field is numeric" {
     objects '"a":"007","b":"1.5"' '"a":"x","b":"N/A"' '"a":1'
     run -3 tsm-ingest --types b:float --rejects bad.jsonl m.jsonl
-    [[ $output == *'--types a:float'*'--types a:string'* ]]
+    [[ $output == *'--types a:string'* && $output != *a:float* ]]
     tsm-ingest --measurement m --types a:string bad.jsonl
     has m 'm a="007",b=1.5' 'm a="x"' 'm a="1"'
 }
@@ -218,7 +218,7 @@ slowly() {
     run -3 tsm-ingest --fields v,w m.jsonl
     has m 'm v=1,w=3'
     local start='{"name":"k","timestamp":1700000000,"fields":{"v"'
-    printf '{"metrics":[%s:"x"}},%s:1}}]}\n%s:2}}\n' "$start" "$start" "$start" >m.jsonl
+    printf '{"metrics":[%s:"x","":1}},%s:2}}]}\n' "$start" "$start" >m.jsonl
     run -3 tsm-ingest --duplicates keep m.jsonl
     has k 'k v=2'
 }

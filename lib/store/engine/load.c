@@ -82,8 +82,6 @@ struct load {
 static void add_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
 {
     struct batch *b = ctx;
-    if (b->nrejects && b->rejects[b->nrejects - 1].line == line)
-        return; /* A line of JSON may hold many points. */
     TSM_GROW(b->rejects, b->nrejects + 1, b->caprejects);
     b->rejects[b->nrejects++] = (struct reject){line, text, b->causes.len};
     tsm_buf_add(&b->causes, cause, strlen(cause) + 1);
@@ -223,6 +221,8 @@ static uint64_t count_lines(const struct batch *b)
 static int compare_rejects(const void *a, const void *b)
 {
     const struct reject *x = a, *y = b;
+    if (x->line == y->line)
+        return (x->cause > y->cause) - (x->cause < y->cause);
     return (x->line > y->line) - (x->line < y->line);
 }
 
@@ -231,6 +231,12 @@ static int report_rejects(struct load *l, struct batch *b, struct tsm_err *err)
     int rc = TSM_OK;
     /* first what the parser rejected, then what the target rejected */
     tsm_sort(b->rejects, b->nrejects, sizeof *b->rejects, compare_rejects);
+    /* A line of JSON may fail in several values and points. Its last cause is reported. */
+    size_t n = 0;
+    for (size_t i = 0; i < b->nrejects; i++)
+        if (i + 1 == b->nrejects || b->rejects[i + 1].line != b->rejects[i].line)
+            b->rejects[n++] = b->rejects[i];
+    b->nrejects = n;
     for (size_t i = 0, m = 0; i < b->nrejects && rc == TSM_OK; i++) {
         while (m < b->nmarks && b->marks[m].line < b->rejects[i].line)
             m++;
