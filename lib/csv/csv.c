@@ -241,6 +241,8 @@ struct tsm_csv *tsm_csv_open(const struct tsm_csv_options *opt, const struct tsm
     csv->layout = *layout;
     csv->context = *context;
     csv->complete = complete;
+    if (opt->file_tag.n) /* the tag names the source, so no label is taken for another one */
+        csv->checked = (struct tsm_csv_period){true, INT64_MIN, INT64_MAX};
     csv->repeats.memory = context->memory;
     csv->repeats.counting = opt->duplicates == TSM_CSV_KEEP_ALL;
     tsm_buf_str(&csv->header, header);

@@ -56,25 +56,23 @@ static int add_tag(struct tsm_csv *csv, struct tsm_points *points, struct tsm_er
                  : TSM_OK;
 }
 
-const char *tsm_csv_free_file_tag(struct tsm_csv *csv, const struct tsm_point *p,
-                                  struct tsm_arena *arena)
+/* Advises --file-tag with a name that the measurement lacks. */
+static const char *make_remedy(struct tsm_csv *csv, struct tsm_str measurement)
 {
-    const struct tsm_str measurement = tsm_csv_measurement_of(p, arena);
     const char *tag = "file";
     while ((csv->table && tsm_csv_column(csv->table, tsm_str_of(tag))) ||
            tsm_csv_known_get(csv->context.known, measurement, tsm_str_of(tag)))
-        tag = tsm_arena_printf(arena, "%s_", tag);
-    return tag;
+        tag = tsm_arena_printf(&csv->arena, "%s_", tag);
+    return tsm_arena_printf(
+        &csv->arena, "if each file is a source of its own, %s --file-tag %s",
+        csv->context.known->ask ? "load them into a new measurement with" : "give", tag);
 }
 
 static void report(struct tsm_csv *csv, bool all)
 {
     tsm_csv_tell(csv, TSM_CSV_LOSS, csv->replacing.line,
-                 "this row replaces different values of an earlier file (%s%" PRIu64
-                 " in all); if each file is a source of its own, %s --file-tag %s",
-                 all ? "" : "at least ", csv->replacing.n,
-                 csv->context.known->ask ? "load them into a new measurement with" : "give",
-                 csv->advised_tag);
+                 "this row replaces different values of an earlier file (%s%" PRIu64 " in all); %s",
+                 all ? "" : "at least ", csv->replacing.n, csv->remedy);
 }
 
 /* Files may have different columns, so each field is compared by itself. */
@@ -103,7 +101,7 @@ static void compare(struct tsm_csv *csv, const struct tsm_points *points, uint64
         if (!replaces || csv->replacing.n++)
             continue;
         csv->replacing.line = line + p->line;
-        csv->advised_tag = tsm_csv_free_file_tag(csv, p, &csv->arena);
+        csv->remedy = make_remedy(csv, tsm_csv_measurement_of(p, &csv->arena));
         if (csv->context.live) /* its end may never come */
             report(csv, false);
     }
@@ -122,8 +120,13 @@ int tsm_csv_settle_among_files(struct tsm_csv *csv, struct tsm_points *points, u
 void tsm_csv_end_among_files(struct tsm_csv *csv)
 {
     struct tsm_csv_run *run = csv->context.run;
-    if (csv->opt->file_tag.n && csv->context.samples) /* the next file has other series */
+    if (csv->opt->file_tag.n && csv->context.samples) { /* the next file has other series */
         tsm_csv_repeats_release(csv->context.samples);
+        csv->context.known->nfiles = 0;
+    }
+    if (csv->json && csv->failed && run && run->n) /* that reader rejects clashing lines itself */
+        tsm_csv_tell(csv, TSM_CSV_LOSS, 0, "lines may clash with those of an earlier file; %s",
+                     make_remedy(csv, csv->opt->measurement));
     if (!csv->settled.any)
         return;
     TSM_GROW(run->times, run->n + 1, run->cap);

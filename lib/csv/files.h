@@ -8,9 +8,6 @@
  * is the number of lines before their piece. Returns TSM_EUSAGE if a point cannot have the tag. */
 int tsm_csv_settle_among_files(struct tsm_csv *csv, struct tsm_points *points, uint64_t line,
                                struct tsm_err *err);
-/* Returns a name for --file-tag that the point's measurement lacks. It may be in the arena. */
-const char *tsm_csv_free_file_tag(struct tsm_csv *csv, const struct tsm_point *p,
-                                  struct tsm_arena *arena);
 /* Reports what the comparison has found. Call it before the next file is settled. */
 void tsm_csv_end_among_files(struct tsm_csv *csv);
 

@@ -180,7 +180,7 @@ struct tsm_csv {
     struct tsm_csv_period settled;
     struct tsm_csv_count replacing; /* rows that change values of an earlier file */
     bool uncompared;                /* others may do so, too */
-    const char *advised_tag;
+    const char *remedy;
     /* For csv/history.h. */
     struct tsm_csv_period checked; /* points of these times need no comparison with stored rows */
     bool unusual_order;            /* only the dates of the sample have shown their order */
