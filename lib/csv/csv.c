@@ -92,10 +92,10 @@ static int take_header(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t 
 
 void tsm_csv_parse(struct tsm_csv *csv, struct tsm_csv_part *part)
 {
-    if (csv->json)
-        return;
     pthread_rwlock_rdlock(&csv->lock);
-    if (csv->table)
+    if (csv->json)
+        tsm_jsonl_prepare(csv->json, part);
+    else if (csv->table)
         tsm_csv_parse_rows(csv, part);
     pthread_rwlock_unlock(&csv->lock);
 }

@@ -3,11 +3,13 @@
  *
  * A sample of the objects is rewritten as a table, in which the CSV reader finds the time and the
  * tags. Keys may change from line to line, so all else is decided per value. As a field's first
- * value decides its type, one thread parses all lines, in the order of the file.
+ * value decides its type, one thread makes all decisions, in the order of the file. Other threads
+ * convert the lines that need none (csv/json_plan.h).
  */
 #ifndef TSM_CSV_JSON_H
 #define TSM_CSV_JSON_H
 
+#include "base/time.h"
 #include "csv/json_object.h"
 #include "csv/table.h"
 
@@ -25,9 +27,31 @@ struct tsm_str tsm_jsonl_measurement(struct tsm_csv *csv, const struct tsm_jsonl
  * columns in csv->table. Returns TSM_EUSAGE if the times are ambiguous. */
 int tsm_jsonl_detect(struct tsm_csv *csv, struct tsm_str lines, struct tsm_err *err);
 
+/* ---- json_values.c ---- */
+
+#define TSM_JSONL_1980 (3652 * TSM_DAY)
+
+/* Returns true if, by its name and place, `m` may hold the time as well as `chosen` does. */
+bool tsm_jsonl_is_rival(const struct tsm_csv *csv, const struct tsm_jsonl_member *m,
+                        const struct tsm_jsonl_member *chosen);
+/* Returns true if a rival's text gives another time than `time`, which was read from `chosen`. */
+bool tsm_jsonl_is_other_time(struct tsm_str name, struct tsm_str text, struct tsm_str chosen,
+                             int64_t time);
+/* Returns true if the scanned time is a number so small that it may have another unit. */
+bool tsm_jsonl_is_early(const struct tsm_csv *csv, const struct tsm_csv_scan *s);
+bool tsm_jsonl_is_missing(const struct tsm_csv *csv, struct tsm_str text, enum tsm_type type);
+/* Parses trimmed text as a number or boolean of f->type. */
+bool tsm_jsonl_read_plain(struct tsm_str text, struct tsm_field *f);
+/* Sorts the tags, and sets the point's key and hash. Returns NULL, or why the point is invalid. */
+const char *tsm_jsonl_make_key(struct tsm_series *series, struct tsm_point *p,
+                               const struct tsm_field *fields, struct tsm_arena *arena,
+                               struct tsm_buf *scratch);
+
 /* ---- json_points.c ---- */
 
 struct tsm_jsonl *tsm_jsonl_new(struct tsm_csv *csv);
+/* Does the work of tsm_csv_parse(), with the lock for reading. */
+void tsm_jsonl_prepare(const struct tsm_jsonl *j, struct tsm_csv_part *part);
 /* Parses all JSON lines of part->text into the part's final points and rejected lines. `line` is
  * the number of lines before the part. Returns TSM_EUSAGE for unfit options or ambiguous input. */
 int tsm_jsonl_settle(struct tsm_jsonl *j, struct tsm_csv_part *part, uint64_t line,

@@ -3,17 +3,14 @@
 #include <inttypes.h>
 
 #include "base/alloc.h"
-#include "base/sort.h"
 #include "base/time.h"
 #include "csv/history.h"
 #include "csv/json.h"
+#include "csv/json_plan.h"
 #include "csv/number.h"
 #include "csv/series.h"
 #include "csv/time_sample.h"
-#include "format/line_fit.h"
 #include "base/banned.h"
-
-#define YEAR_1980 (3652 * TSM_DAY)
 
 /* What the options say about a key. */
 struct rule {
@@ -39,6 +36,7 @@ struct tally {
 
 struct tsm_jsonl {
     struct tsm_csv *csv;
+    struct tsm_jsonl_plans *plans;
     struct rule *rules;
     size_t nrules, caprules;
     struct tsm_map rule_names;
@@ -63,7 +61,8 @@ struct tsm_jsonl {
     const struct tsm_jsonl_object *object;
     bool from_database; /* true for the shapes of tsm-query and Telegraf, whose strings are meant */
     struct tsm_series series;
-    size_t captags;
+    struct tsm_jsonl_step *steps; /* what was done with each member */
+    size_t captags, capsteps;
     struct tsm_buf key;
     struct tsm_err cause;
 };
@@ -171,6 +170,7 @@ static int detect_late(struct tsm_jsonl *j, struct tsm_str text)
     } else if (old) {
         tsm_csv_scan_end(&j->scan);
         j->scan = (struct tsm_csv_scan){0};
+        tsm_jsonl_plans_forget(j->plans, false);
         tsm_csv_table_free(old);
     }
     return rc;
@@ -197,6 +197,7 @@ static int take_arrival(struct tsm_jsonl *j, int64_t *time)
                          "no key resembles a time, so such lines get that of their arrival; name "
                          "a key by --time, or give --time now");
     }
+    tsm_jsonl_plans_forget(j->plans, false);
     const int64_t now = tsm_now();
     *time = j->arrival = now > j->arrival ? now : j->arrival + 1;
     return TSM_OK;
@@ -209,39 +210,15 @@ static void fill_cell(struct tsm_jsonl *j, size_t column)
     j->scan.cells[column] = m ? m->text : TSM_STR("");
 }
 
-/* Returns true if `m` may hold the time as well as `chosen` does, and gives another one. */
-static bool is_other_time(const struct tsm_jsonl_member *m, const struct tsm_jsonl_member *chosen,
-                          int64_t time)
-{
-    enum { DIGITS = 10, DECADE = 3652 * 86400 };
-    int64_t seconds;
-    if (m->section != TSM_JSONL_TOP || m->depth > chosen->depth ||
-        tsm_str_eq(m->text, chosen->text) || !resembles_time(m))
-        return false;
-    if (tsm_str_eq(m->name, TSM_STR("time")))
-        return true;
-    if (tsm_csv_time_name(chosen->name) == TSM_CSV_NAMES_TIME ||
-        tsm_csv_has_word(m->name, "monotonic"))
-        return false;
-    if (tsm_csv_time_form(m->text, NULL) != TSM_CSV_TIME_NUMBER)
-        return true;
-    /* A number counts if it is a nearby time in seconds, or in a unit of 3, 6 or 9 more digits. */
-    const size_t digits = strspn(m->text.p, "0123456789");
-    return digits >= DIGITS && (digits - DIGITS) % 3 == 0 &&
-           tsm_parse_int(tsm_str(m->text.p, DIGITS), &seconds) && seconds != time / TSM_SEC &&
-           imaxabs(seconds - time / TSM_SEC) < DECADE;
-}
-
 static int check_other_times(struct tsm_jsonl *j, int64_t time)
 {
     const struct tsm_csv_table *t = j->csv->table;
     const struct tsm_jsonl_member *chosen = tsm_jsonl_find(j->object, t->columns[t->time].name);
     for (size_t i = 0; i < j->object->n; i++) {
         const struct tsm_jsonl_member *m = &j->object->members[i];
-        if (!is_other_time(m, chosen, time))
-            continue;
-        const struct tsm_csv_column *c = tsm_csv_column(t, m->name);
-        if (!c || c->role != TSM_CSV_TIME)
+        if (m->section == TSM_JSONL_TOP &&
+            tsm_jsonl_is_other_time(m->name, m->text, chosen->text, time) &&
+            tsm_jsonl_is_rival(j->csv, m, chosen))
             return tsm_err_set(&j->cause, TSM_EUSAGE,
                                "both '%.*s' and '%.*s' may be the time: name one by --time",
                                TSM_CSV_SHOWN(chosen->name), TSM_CSV_SHOWN(m->name));
@@ -270,13 +247,12 @@ static int read_time(struct tsm_jsonl *j, int64_t *time, int64_t *later)
     tsm_buf_reset(&s->cause);
     if (!tsm_csv_scan_time(s))
         return REJECT(j, "%s", tsm_buf_cstr(&s->cause));
-    if (j->recent && s->time < YEAR_1980 && !j->csv->opt->times.unit && !t->times.format &&
-        tsm_csv_time_form(s->time_text, NULL) == TSM_CSV_TIME_NUMBER)
+    if (j->recent && tsm_jsonl_is_early(j->csv, s))
         return REJECT(j,
                       "the time %.*s seems to have another unit than earlier ones: load such "
                       "lines separately, with --precision",
                       TSM_CSV_SHOWN(s->time_text));
-    j->recent |= s->time >= YEAR_1980;
+    j->recent |= s->time >= TSM_JSONL_1980;
     *time = s->time;
     *later = s->later;
     return j->csv->opt->time.n ? TSM_OK : check_other_times(j, *time);
@@ -315,8 +291,7 @@ static int convert(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bool g
         f->value.s = tsm_arena_str(&j->part->points->arena, m->text);
         return TSM_OK;
     }
-    const struct tsm_str plain = f->type == TSM_FLOAT ? text : tsm_csv_whole_part(text);
-    if (!plain.n || !tsm_csv_read_plain(plain, f))
+    if (!tsm_jsonl_read_plain(text, f))
         return REJECT(j,
                       "invalid %s in '%.*s': %.*s; --types sets the type of a new field, and "
                       "--null names words for no value",
@@ -326,15 +301,6 @@ static int convert(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bool g
     return REJECT(
         j, "a float would lose digits of %.*s: for a new field give%s, or else :float to round",
         TSM_CSV_SHOWN(text), types_option(j, m->name, exact_type(text)));
-}
-
-/* The words of --null count in any field. The usual ones, such as N/A, are valid strings. */
-static bool is_missing(const struct tsm_csv *csv, struct tsm_str text, enum tsm_type type)
-{
-    text = tsm_csv_trim(text);
-    if (type == TSM_STRING)
-        return csv->nnulls && tsm_csv_is_null(csv, text) && !tsm_csv_null_bit(csv, text);
-    return !text.n || tsm_csv_is_null(csv, text);
 }
 
 static struct tally *find_tally(struct tsm_jsonl *j, struct tsm_str name, bool add)
@@ -370,7 +336,8 @@ static void survey(struct tsm_jsonl *j, struct tsm_str lines)
             j->sample_dated += t && tsm_jsonl_find(o, t->columns[t->time].name);
             for (size_t k = 0; k < o->n && j->series.measurement.n <= TSM_KEY_MAX; k++) {
                 m = &o->members[k];
-                if (m->section == TSM_JSONL_TAGS || is_missing(j->csv, m->text, TSM_FLOAT))
+                if (m->section == TSM_JSONL_TAGS ||
+                    tsm_jsonl_is_missing(j->csv, m->text, TSM_FLOAT))
                     continue;
                 struct tally *tally = find_tally(j, m->name, true);
                 if (m->type == TSM_STRING && tsm_parse_float(tsm_csv_trim(m->text), &number))
@@ -429,7 +396,9 @@ static int add_field(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, stru
     struct tsm_points *out = j->part->points;
     struct tsm_field f = {.name = tsm_arena_str(&out->arena, name),
                           .type = given == TSM_NONE ? choose_type(m->type, known) : given};
-    if (is_missing(j->csv, m->text, f.type))
+    struct tsm_jsonl_step *step = &j->steps[m - j->object->members];
+    step->action = TSM_JSONL_OPEN;
+    if (tsm_jsonl_is_missing(j->csv, m->text, f.type))
         return TSM_OK;
     if (m->section == TSM_JSONL_TOP && tsm_jsonl_get(j->object, TSM_JSONL_FIELDS, m->name))
         return REJECT(j, "two values are named '%.*s'", TSM_CSV_SHOWN(name));
@@ -437,6 +406,7 @@ static int add_field(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, stru
     /* A sensor that starts with "N/A" must not make its field one of strings. */
     if (new_string && !j->from_database &&
         (!m->text.n || tsm_csv_null_bit(j->csv, m->text) & ~(unsigned)TSM_CSV_PLAIN_NULLS)) {
+        step->action = TSM_JSONL_EMPTY;
         if (m->text.n && !j->csv->dropped++)
             tsm_csv_tell(j->csv, TSM_CSV_LOSS, j->line,
                          "'%s' is taken for no value in a new field; to store it, give%s",
@@ -449,6 +419,7 @@ static int add_field(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, stru
         f.type = usual_type(tally, f.type);
     if (new_string && f.type == TSM_STRING && !(tally && tally->types[TSM_STRING]))
         note_quotes(j, m);
+    *step = (struct tsm_jsonl_step){TSM_JSONL_FIELD, name, f.type, given != TSM_NONE, step->tag};
     TSM_GROW(out->fields, out->nfields + 1, out->capfields);
     if (convert(j, m, given != TSM_NONE, &f) == TSM_OK)
         out->fields[out->nfields++] = f;
@@ -505,6 +476,7 @@ static int read_member(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bo
         role = TSM_CSV_FIELD;
     if (role == TSM_CSV_FIELD)
         return add_field(j, m, name, rule ? rule->type : TSM_NONE, known);
+    j->steps[m - j->object->members].tag = name;
     add_tag(j, name, m->text);
     return TSM_OK;
 }
@@ -533,28 +505,19 @@ static void note_name(struct tsm_jsonl *j, struct tsm_str name, unsigned bit)
 {
     const struct tsm_str measurement = j->series.measurement;
     struct tsm_csv_name *known = tsm_csv_known_name(j->csv->context.known, measurement, name);
-    if (!(known->bits & bit))
-        log_undo(j, (struct undo){.measurement = measurement, .name = name, .bits = known->bits});
+    if (known->bits & bit)
+        return;
+    j->steps->action = TSM_JSONL_OPEN;
+    tsm_jsonl_plans_forget(j->plans, !known->bits);
+    log_undo(j, (struct undo){.measurement = measurement, .name = name, .bits = known->bits});
     known->bits |= bit;
-}
-
-static int compare_tags(const void *a, const void *b)
-{
-    return tsm_str_cmp(((const struct tsm_tag *)a)->key, ((const struct tsm_tag *)b)->key);
 }
 
 static int make_key(struct tsm_jsonl *j, struct tsm_point *p)
 {
     struct tsm_points *out = j->part->points;
-    tsm_sort(j->series.tags, j->series.ntags, sizeof *j->series.tags, compare_tags);
-    tsm_buf_reset(&j->key);
-    if (!tsm_line_make_usual_key(&j->key, &j->series) && !tsm_line_make_key(&j->key, &j->series))
-        return REJECT(j, TSM_LINE_MISFIT);
-    p->raw_key = tsm_arena_str(&out->arena, tsm_buf_view(&j->key));
-    p->hash = tsm_hash(p->raw_key);
-    if (tsm_line_has_separator(p->raw_key))
-        return REJECT(j, TSM_LINE_SEPARATOR);
-    return tsm_line_fits(p, out->fields) ? TSM_OK : REJECT(j, TSM_LINE_MISFIT);
+    const char *cause = tsm_jsonl_make_key(&j->series, p, out->fields, &out->arena, &j->key);
+    return cause ? REJECT(j, "%s", cause) : TSM_OK;
 }
 
 /* Does the work of --duplicates keep. */
@@ -641,9 +604,12 @@ static int read_members(struct tsm_jsonl *j, bool timed)
         tsm_csv_tell(j->csv, TSM_CSV_HINT, j->line,
                      "the key 'name' is taken for the measurement, as in answers of tsm-query; if "
                      "it is none, give --measurement");
-    for (size_t i = 0; i < o->n && rc == TSM_OK; i++)
+    TSM_GROW(j->steps, o->n, j->capsteps);
+    for (size_t i = 0; i < o->n && rc == TSM_OK; i++) {
+        j->steps[i] = (struct tsm_jsonl_step){.action = TSM_JSONL_SKIP};
         if (&o->members[i] != from)
             rc = read_member(j, &o->members[i], timed);
+    }
     return rc;
 }
 
@@ -686,8 +652,32 @@ static int read_object(struct tsm_jsonl *j, struct tsm_str text)
 
 /* ---- lines ---- */
 
+/* Does what is left of read_object() for a line that has followed a plan. */
+static int settle_note(struct tsm_jsonl *j, const struct tsm_jsonl_note *note)
+{
+    struct tsm_points *out = j->part->points;
+    struct tsm_point p = note->point;
+    p.first_field = (uint32_t)out->nfields;
+    TSM_GROW(out->fields, out->nfields + p.nfields, out->capfields);
+    memcpy(out->fields + out->nfields, note->fields, p.nfields * sizeof *note->fields);
+    j->nundo = 0;
+    j->dated++;
+    tsm_csv_settle_local_time(j->csv, &p, note->later, j->line);
+    if (!j->csv->opt->duplicates && check_overwrite(j, &p) != TSM_OK) {
+        roll_back(j);
+        j->loss = j->cause;
+        return j->loss.code;
+    }
+    j->recent |= note->point.time >= TSM_JSONL_1980;
+    out->nfields += p.nfields;
+    TSM_GROW(out->points, out->n + 1, out->cap);
+    out->points[out->n++] = p;
+    return TSM_OK;
+}
+
 static int read_line(struct tsm_jsonl *j, struct tsm_str text)
 {
+    const size_t npoints = j->part->points->n;
     struct tsm_points *out = j->part->points;
     struct tsm_jsonl_line line = {0};
     j->loss.code = tsm_jsonl_parse(&line, text, j->csv->layout.most, &j->loss);
@@ -704,9 +694,17 @@ static int read_line(struct tsm_jsonl *j, struct tsm_str text)
         j->recent = recent;
         roll_back(j);
     }
+    if (line.n == 1 && out->n > npoints && !j->loss.code && !j->arrival &&
+        j->csv->opt->duplicates != TSM_CSV_KEEP_ALL)
+        tsm_jsonl_plans_add(j->plans, &line, j->steps);
     j->object = NULL;
     tsm_jsonl_line_release(&line);
     return j->loss.code;
+}
+
+void tsm_jsonl_prepare(const struct tsm_jsonl *j, struct tsm_csv_part *part)
+{
+    tsm_jsonl_plans_parse(j->plans, part);
 }
 
 int tsm_jsonl_settle(struct tsm_jsonl *j, struct tsm_csv_part *part, uint64_t line,
@@ -725,7 +723,8 @@ int tsm_jsonl_settle(struct tsm_jsonl *j, struct tsm_csv_part *part, uint64_t li
     while (part->text.n) {
         const struct tsm_str text = tsm_jsonl_take_line(&part->text);
         j->line = line + ++part->lines;
-        int rc = read_line(j, text);
+        const struct tsm_jsonl_note *note = tsm_jsonl_plans_take(j->plans, part, text);
+        int rc = note ? settle_note(j, note) : read_line(j, text);
         /* Once a pipe is running, one odd message must not end it. */
         if (rc == TSM_EUSAGE && !csv->points && !part->points->n)
             return tsm_err_set(err, rc, "%s:%" PRIu64 ": %s", csv->context.name, j->line,
@@ -750,6 +749,7 @@ struct tsm_jsonl *tsm_jsonl_new(struct tsm_csv *csv)
 {
     struct tsm_jsonl *j = tsm_calloc(1, sizeof *j);
     j->csv = csv;
+    j->plans = tsm_jsonl_plans_new(csv);
     add_rules(j, csv->opt->tags, TSM_CSV_TAG);
     add_rules(j, csv->opt->fields, TSM_CSV_FIELD);
     add_rules(j, csv->opt->types, TSM_CSV_FREE);
@@ -782,6 +782,8 @@ void tsm_jsonl_close(struct tsm_jsonl *j)
     tsm_map_release(&j->rule_names);
     tsm_buf_release(&j->key);
     tsm_free(j->series.tags);
+    tsm_jsonl_plans_free(j->plans);
+    tsm_free(j->steps);
     tsm_free(j->undo);
     tsm_free(j->rules);
     tsm_free(j);
