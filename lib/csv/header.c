@@ -73,8 +73,13 @@ static size_t find_gap(struct tsm_csv_table *t, const struct tsm_str *names, str
         *name = clock ? TSM_STR("Date") : TSM_STR("Time");
         return i + !clock;
     }
-    return here < TSM_CSV_DATE && next >= TSM_CSV_DATE && row.p[0] == '"' &&
-                   tsm_str_eq(cells[0], TSM_STR("1"))
+    const bool quoted = row.p[0] == '"',
+               number = tsm_csv_time_form(cells[0], NULL) == TSM_CSV_TIME_NUMBER;
+    const bool named = i ? quoted && number : !here || (number && cells[0].n < 8);
+    if (rows.n && !(quoted && tsm_str_eq(cells[0], TSM_STR("1")))) /* one row may be damaged */
+        tsm_csv_split_all(&t->shape, tsm_csv_take_record(&t->shape, &rows, &lines), true, &t->arena,
+                          &n);
+    return here < TSM_CSV_DATE && next >= TSM_CSV_DATE && named && n == t->ncolumns + 1
                ? 0
                : TSM_CSV_NO_COLUMN;
 }

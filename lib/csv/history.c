@@ -2,6 +2,7 @@
 #include "csv/history.h"
 
 #include "base/time.h"
+#include "csv/series.h"
 #include "base/banned.h"
 
 struct tsm_csv_period tsm_csv_period_of(const struct tsm_points *points)
@@ -55,7 +56,7 @@ static void advise_on_label(struct tsm_csv *csv)
     const struct tsm_csv_column *label = NULL;
     for (size_t i = 0; i < t->ncolumns; i++) {
         const struct tsm_csv_column *c = &t->columns[i];
-        label = !label && c->label && c->constant.n ? c : label;
+        label = !label && tsm_csv_may_name_source(c) ? c : label;
         if (c == label || c->role == TSM_CSV_TAG)
             tsm_csv_add_name(&list, c->name);
     }

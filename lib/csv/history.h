@@ -34,8 +34,8 @@ int tsm_csv_check_history(struct tsm_csv *csv, const struct tsm_points *points,
 
 /* ---- history_scale.c, history_series.c; `times` is the range of the points, which exist ---- */
 
-/* Fails if the points' numbers seem misread: with another decimal mark or unit prefix, they would
- * clearly be closer to the values that the database already has. */
+/* Warns if the points' numbers would be closer to the stored ones with another decimal mark or unit
+ * prefix. Fails if only another mark fits, or if the prefix stands only in cells. */
 int tsm_csv_check_scale(struct tsm_csv *csv, const struct tsm_points *points,
                         struct tsm_csv_period times, struct tsm_err *err);
 /* Refuses points that would overwrite those of another source, such as another station. */

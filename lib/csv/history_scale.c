@@ -24,6 +24,7 @@ static void add_point(struct tsm_csv_known *set, struct tsm_str measurement,
             continue;
         struct tsm_csv_magnitude *m = &tsm_csv_known_name(set, measurement, f->name)->magnitude;
         const double exponent = log10(v);
+        m->smallest = m->n ? fmin(m->smallest, exponent) : exponent;
         m->largest = m->n++ ? fmax(m->largest, exponent) : exponent;
         m->mean += (exponent - m->mean) / (double)m->n;
         m->fractions |= v != floor(v);
@@ -81,31 +82,44 @@ static bool doubts_mark(const struct tsm_csv *csv, const struct tsm_csv_kind *k)
            tsm_type_is_number(k->type) && (k->either_point || csv->table->shape.separator != ',');
 }
 
-static int check_mark(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
+/* Returns true if the stored values are nearer to the file's as thousands, and unlike them as
+ * fractions: they have fewer decimals, or are whole and all larger. */
+static bool fits_only_thousands(const struct tsm_csv_magnitude *file,
+                                const struct tsm_csv_magnitude *stored)
+{
+    return stored->largest > file->largest + 1.5 &&
+           (stored->fractions ? file->three_decimals
+                              : file->fractions || stored->smallest > file->largest);
+}
+
+static int check_mark(struct tsm_csv *csv, const struct tsm_csv_kind *k,
                       const struct tsm_csv_magnitude *file, const struct tsm_csv_magnitude *stored,
                       struct tsm_err *err)
 {
     const bool as_fraction = k->either_point && k->point_by == '.';
     const bool new_decimals = csv->table->shape.separator == ';' && file->three_decimals &&
-                              stored->n > 1 && stored->fractions && !stored->three_decimals &&
+                              stored->n > 1 && stored->fractions &&
                               stored->largest > file->largest + 1;
     /* Small whole numbers, such as 20 beside 15.300, blur the comparison of the means. */
     const bool had_thousands = stored->largest >= 3 && stored->largest > file->largest + 1 &&
                                (csv->table->shape.separator != ',' || !stored->fractions);
-    if (as_fraction && (new_decimals || had_thousands || lacks_thousands(csv, file, stored)))
+    const bool doubt = as_fraction && !stored->three_decimals &&
+                       (new_decimals || had_thousands || lacks_thousands(csv, file, stored));
+    if (doubt && fits_only_thousands(file, stored))
         return tsm_err_set(err, TSM_EUSAGE,
                            "'%.*s' would get numbers up to %g beside earlier ones up to %g, so the "
-                           "point seems to mark thousands: give --decimal , or --decimal .",
+                           "point seems to mark thousands: give --decimal , or, if it marks a "
+                           "fraction, --decimal .",
                            TSM_CSV_SHOWN(k->name), pow(10, file->largest),
                            pow(10, stored->largest));
-    if (!as_fraction && stored->three_decimals && !stored->ungrouped &&
-        lacks_thousands(csv, stored, file))
-        return tsm_err_set(err, TSM_EUSAGE,
-                           "'%.*s' would get numbers up to %g beside earlier ones up to %g: if the "
-                           "point in those marked thousands, load all files again with --decimal , "
-                           "and otherwise this one with --decimal %c",
-                           TSM_CSV_SHOWN(k->name), pow(10, file->largest), pow(10, stored->largest),
-                           csv->comma_seen ? ',' : '.');
+    if (doubt || (!as_fraction && stored->three_decimals && !stored->ungrouped &&
+                  lacks_thousands(csv, stored, file)))
+        tsm_csv_tell(csv, TSM_CSV_LOSS, 0,
+                     "'%.*s' gets numbers up to %g beside earlier ones up to %g: if the point in "
+                     "%s again with --decimal ,",
+                     TSM_CSV_SHOWN(k->name), pow(10, file->largest), pow(10, stored->largest),
+                     doubt ? "this file marks thousands, load it"
+                           : "those marked thousands, load their files");
     return TSM_OK;
 }
 
@@ -114,10 +128,32 @@ static struct tsm_str unit_of(const struct tsm_csv_kind *k)
     return k->unit.n ? k->unit : k->header_unit;
 }
 
-static int refuse_unit(const struct tsm_csv *csv, const struct tsm_csv_kind *k, struct tsm_str unit,
-                       double largest, struct tsm_err *err)
+/* A field such as "power (kW)" has that unit in all files. */
+static bool names_unit(struct tsm_str name, struct tsm_str unit)
+{
+    for (size_t i = 0, end = unit.n; end <= name.n; i++, end++)
+        if (tsm_str_eq(tsm_str(name.p + i, unit.n), unit) &&
+            (!i || strchr(" _-/([", name.p[i - 1])) &&
+            (end == name.n || !tsm_csv_is_letter(name.p[end])))
+            return true;
+    return false;
+}
+
+/* Programs choose the prefix of a cell by the size of its number, but rarely change a header. */
+static int doubt_unit(struct tsm_csv *csv, const struct tsm_csv_kind *k, struct tsm_str unit,
+                      double largest, struct tsm_err *err)
 {
     struct tsm_buf options = {0};
+    if (k->converts || tsm_str_eq(unit_of(k), k->header_unit)) {
+        tsm_csv_add_item(&options, "units", csv->opt->units, k->name, unit);
+        tsm_csv_tell(csv, TSM_CSV_LOSS, 0,
+                     "'%.*s' is in %.*s and far from its stored values, which reach %g: "
+                     "if those are in %.*s, load the file again with%s",
+                     TSM_CSV_SHOWN(k->name), TSM_CSV_SHOWN(unit_of(k)), largest,
+                     TSM_CSV_SHOWN(unit), tsm_buf_cstr(&options));
+        tsm_buf_release(&options);
+        return TSM_OK;
+    }
     tsm_csv_add_item(&options, "units", csv->opt->units, k->name, unit_of(k));
     tsm_buf_printf(&options, " or, if they are in %.*s,", TSM_CSV_SHOWN(unit));
     tsm_csv_add_item(&options, "units", csv->opt->units, k->name, unit);
@@ -159,7 +195,7 @@ static int check_unit(struct tsm_csv *csv, const struct tsm_csv_kind *k,
                                is_mantissa(file, bytes);
         if (plausible && (shift < 0 || may_be_smaller) && fabs(shift) >= 2 &&
             fits_shifted(file, stored, shift, fmin(2, fabs(shift) - 1)))
-            return refuse_unit(csv, k, unit, pow(10, stored->largest), err);
+            return doubt_unit(csv, k, unit, pow(10, stored->largest), err);
     }
     return TSM_OK;
 }
@@ -183,7 +219,8 @@ static int check_field(struct tsm_csv *csv, struct comparison *c, const struct t
     run->magnitude = file;
     const bool mark = doubts_mark(csv, k) && (k->either_point || file.largest >= 1.5);
     /* A given unit wins, and a run converts to its first unit. */
-    const bool unit = file.has_unit && (k->unit_found || !k->unit.n) && !before.has_unit;
+    const bool unit = file.has_unit && (k->unit_found || !k->unit.n) && !before.has_unit &&
+                      !names_unit(k->name, unit_of(k));
     if (!before.n && (mark || unit)) {
         struct tsm_csv_period *fetched = tsm_csv_known_period(&c->stored, k->measurement);
         if (!fetched->any && c->fetched++ < MEASUREMENTS) {

@@ -16,6 +16,8 @@ enum {
 /* These counts describe one column in the rows that would be overwritten. */
 struct column {
     size_t same, different;
+    size_t foreign, lost;         /* rows with another label, and those with another number too */
+    bool is_foreign;              /* the last row had another label */
     size_t changes;               /* how often the stored value differs from the one before */
     const struct tsm_field *last; /* the stored value of the last such row */
 };
@@ -124,16 +126,27 @@ static void compare_point(struct comparison *c, const struct tsm_points *points,
             n->different++;
         else if (is_label(column) || tsm_csv_number_of(f) != 0) /* any two sources share zeros */
             n->same++;
+        n->foreign += n->is_foreign = old && is_label(column) && !is_equal(old, f);
         n->changes += old && n->last && !is_equal(old, n->last);
         n->last = old ? old : n->last;
         changed |= old && !is_label(column) && !is_equal(old, f);
         c->other_hour |= old && column == c->hour && !is_equal(old, f);
     }
     c->changed += changed;
+    for (size_t i = 0; i < t->ncolumns; i++)
+        c->columns[i].lost += changed && c->columns[i].is_foreign;
 }
 
-/* Returns a label that has another constant value in the stored rows, or NULL. Sets *unlike if most
- * numbers or rows differ too. A constant of both sides, such as a scale factor, is not counted. */
+static bool names_station(struct tsm_str name)
+{
+    return tsm_csv_has_only(
+        name, "station stationid stn site sensor device meter host room location city",
+        "id name no nr code weather");
+}
+
+/* Returns a label that has other values in the stored rows, or NULL. Sets *unlike if it shows
+ * another source: it is constant there or named like a station, and most numbers or rows differ
+ * too. A constant of both sides, such as a scale factor, is not counted. */
 static const struct tsm_csv_column *find_other_label(const struct comparison *c, bool *unlike)
 {
     const struct tsm_csv_table *t = c->csv->table;
@@ -144,11 +157,18 @@ static const struct tsm_csv_column *find_other_label(const struct comparison *c,
         if (!is_label(&t->columns[i])) {
             same += n->changes || n->different || c->rows < RUN ? n->same : 0;
             different += n->different;
-        } else if (!label && n->last && !n->same && n->changes <= c->rows / RUN) {
-            label = &t->columns[i];
         }
     }
-    *unlike = different > same || 2 * c->changed > c->rows;
+    *unlike = false;
+    for (size_t i = 0; i < t->ncolumns && !*unlike; i++) {
+        const struct column *n = &c->columns[i];
+        const bool constant = n->foreign && !n->same && n->changes <= c->rows / RUN;
+        const bool source = tsm_csv_may_name_source(&t->columns[i]);
+        const bool lost = source && 2 * n->lost > n->foreign;
+        *unlike = constant ? source && (different > same || 2 * c->changed > c->rows)
+                           : lost && !n->same && names_station(t->columns[i].name);
+        label = *unlike || (!label && (constant || lost)) ? &t->columns[i] : label;
+    }
     return label;
 }
 

@@ -7,6 +7,7 @@
 #include "base/time.h"
 #include "csv/number.h"
 #include "csv/series.h"
+#include "csv/time_sample.h"
 #include "csv/unit.h"
 #include "format/line_exact.h"
 #include "base/banned.h"
@@ -66,6 +67,21 @@ enum tsm_csv_content tsm_csv_content(const struct tsm_csv_column *c, struct tsm_
     /* 1.8.0 is a register rather than a date */
     bool timely = cell.n >= 8 || memchr(cell.p, ':', cell.n);
     return timely && tsm_csv_time_form(cell, NULL) ? TSM_CSV_TIMES : TSM_CSV_LABELS;
+}
+
+bool tsm_csv_may_name_source(const struct tsm_csv_column *c)
+{
+    if (!c->label || !c->constant.n)
+        return false;
+    /* These may also be Texas, or gas. */
+    if (tsm_csv_has_word(c->name, "state estado type") && !tsm_csv_has_word(c->name, "status"))
+        return !tsm_csv_has_word(c->constant, "actual estimated final provisional preliminary "
+                                              "measured corrected validated running idle off");
+    return !tsm_csv_has_word(c->name, "status statut zustand flag flags qc qualifier validity") &&
+           !tsm_csv_has_only(c->name,
+                             "quality qualität condition conditions weather wetter sky summary "
+                             "remark remarks comment note notes",
+                             "data reading value code text");
 }
 
 uint64_t tsm_csv_series_of(const struct tsm_csv_scan *s)

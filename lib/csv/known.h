@@ -30,7 +30,7 @@ struct tsm_csv_request {
 /* A summary of a field's absolute values, without zeros. */
 struct tsm_csv_magnitude {
     size_t n;
-    double largest, mean;           /* of their decimal logarithms */
+    double largest, smallest, mean; /* of their decimal logarithms */
     bool fractions, three_decimals; /* some value needs at least one, or three, decimal places */
     bool ungrouped;                 /* some value cannot be misread thousands, as 0.5 or 1.2345 */
     bool has_unit;                  /* the unit of the values is known */

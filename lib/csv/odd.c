@@ -224,8 +224,10 @@ void tsm_csv_report_odd_lines(struct tsm_csv *csv)
         [TSM_CSV_CUT] = {"short rows without a line end",
                          "the file seems to be cut off; if it is whole, end its last line, and "
                          "give --short-rows keep"},
-        [TSM_CSV_LONG] = {"long rows", "a cell with a separator needs quotes; if the header only "
-                                       "lacks its last names, give --long-rows keep"},
+        [TSM_CSV_LONG] =
+            {"long rows",
+             "a cell with a separator needs quotes; if the header lacks its first name, add a "
+             "separator before it; if it only lacks its last names, give --long-rows keep"},
     };
     for (enum tsm_csv_odd kind = TSM_CSV_NOTE; kind < TSM_CSV_ODD_KINDS; kind++) {
         const struct tsm_csv_odd_lines *odd = &csv->odd[kind];

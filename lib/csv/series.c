@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/alloc.h"
+#include "csv/time_sample.h"
 #include "base/banned.h"
 
 /* The option for the tags that the table has, and for further columns. Nothing without those. */
@@ -97,6 +98,12 @@ static void add_cause(const struct tsm_csv_table *t, const struct tsm_csv_keys *
         tsm_buf_printf(out, " (line %" PRIu64 ")", line);
     if (keys->zone)
         tsm_buf_puts(out, "; clocks are put back at that hour, so name the zone of the file");
+    bool partial = t->time_guess.n;
+    for (size_t i = 0; i < t->ncolumns; i++)
+        partial |= keys->columns[i] &&
+                   tsm_csv_has_word(t->columns[i].name, "month day doy hour minute");
+    if (partial)
+        tsm_buf_puts(out, "; the time seems to lack a column, which only --time can add");
 }
 
 /* --tags alone would leave the name a field in the stored rows, and split their history. */
@@ -184,7 +191,7 @@ static bool note_labels(struct tsm_csv_repeats *samples, const struct tsm_csv_sc
     bool any = false;
     for (size_t i = 0; i < t->ncolumns; i++) {
         const struct tsm_csv_column *c = &t->columns[i];
-        if (!c->constant.n || !c->label)
+        if (!tsm_csv_may_name_source(c))
             continue;
         uint32_t value = (uint32_t)tsm_hash(c->constant);
         if (tsm_csv_note_row(samples, tsm_csv_mix(series, tsm_hash(c->name)), s->time, 1, value,

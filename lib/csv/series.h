@@ -44,6 +44,8 @@ void tsm_csv_find_keys(const struct tsm_csv *csv, struct tsm_csv_table *t, struc
 /* Classifies a trimmed, non-empty cell. A whole number counts as a label, like most text, if the
  * column's name suggests an id. The words true and false count as whole numbers. */
 enum tsm_csv_content tsm_csv_content(const struct tsm_csv_column *c, struct tsm_str cell);
+/* Returns true if the column is a label with one value in the sample, and is no status. */
+bool tsm_csv_may_name_source(const struct tsm_csv_column *c);
 /* Hashes the current row's cells in the columns that hold tags, measurement or field name. */
 uint64_t tsm_csv_series_of(const struct tsm_csv_scan *s);
 /* If the row's time was read as UTC, but lies in the hour that one of five common zones repeats

@@ -419,7 +419,13 @@ static bool take_own(struct cursor *c, const char **format, struct formatted *f,
         f->half = take_half(c);
         return f->half;
     case 'H':
-        return take_hour(c, format, &f->tm);
+        if (**format)
+            return take_hour(c, format, &f->tm);
+        taken = take_hour(c, format, &f->tm) && /* at the end, 2.5 is half past two */
+                (!take(c, '.') || take_fraction(c, TSM_HOUR, &m->nanos));
+        m->seconds += m->nanos / TSM_SEC;
+        m->nanos %= TSM_SEC;
+        return taken;
     case 'K':
         return take_clock(c, false, m);
     case 'v':

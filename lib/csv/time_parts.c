@@ -182,6 +182,8 @@ static bool reads(const char *format, size_t width, struct tsm_str cell)
         return false;
     if (strstr(format, ":%f") && memchr(cell.p + cell.n - 3, ':', 3)) /* :5 may be 5 ms */
         return false;
+    if (format[strlen(format) - 1] == 'H' && m.seconds % 3600) /* 10.30 may be 10:30 */
+        return false;
     if (strstr(format, "%v") || strstr(format, "%K"))
         return !m.nanos || strpbrk(format, "SK");
     if (count(cell.p, cell.n, '.') > count(format, strlen(format), '.') && !strchr(format, 'S'))
@@ -535,6 +537,46 @@ static const char *format_of_clocks(struct tsm_csv_time_sample *s)
     return unpadded ? "%v %H:%M:%S" : NULL;
 }
 
+/* 10.3 may be 10:30, so there must be only quarters, or a fraction that cannot be minutes. */
+static bool has_decimal_hours(struct tsm_csv_time_sample *s, size_t column)
+{
+    const struct tsm_csv_texts cells = tsm_csv_texts_of(s, column);
+    bool quarters = cells.n, large = false;
+    struct tsm_csv_moment m;
+    for (size_t i = 0; i < cells.n; i++) {
+        if (!tsm_csv_take_apart(&(struct tsm_csv_time){.format = "%H"}, cells.text[i], &m))
+            return false;
+        quarters &= m.seconds % 900 == 0;
+        large |= m.seconds % 3600 / 36 >= 60;
+    }
+    return quarters || large;
+}
+
+/* "DoY" and hours such as 2.5 may be values, so they are only proposed, in case rows clash. */
+static void propose_further_parts(struct tsm_csv_time_sample *s, struct chain c)
+{
+    struct tsm_csv_table *t = s->t;
+    const size_t nparts = t->nparts;
+    struct tsm_buf out = {0};
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        const struct tsm_str name = t->columns[i].name;
+        const bool day = c.level == YEAR && tsm_csv_is_word(name, "doy") && fits(s, i, "%j", 0);
+        if (day ||
+            (c.level == DAY && tsm_csv_has_only(name, HOURS, FILLERS) && has_decimal_hours(s, i))) {
+            t->parts[t->nparts++] = i;
+            extend(s, &c, day ? "%j" : "%H", day ? DAY : ALL);
+            add_parts(s, &c);
+        }
+    }
+    if (t->nparts == nparts)
+        return;
+    tsm_csv_add_time_columns(t, &out);
+    tsm_csv_add_option(&out, "time-format", tsm_str_of(c.format));
+    t->time_guess = tsm_arena_str(&t->arena, tsm_buf_view(&out));
+    t->nparts = nparts;
+    tsm_buf_release(&out);
+}
+
 int tsm_csv_complete_time(struct tsm_csv_time_sample *s, struct tsm_err *err)
 {
     struct tsm_csv_table *t = s->t;
@@ -567,6 +609,8 @@ int tsm_csv_complete_time(struct tsm_csv_time_sample *s, struct tsm_err *err)
         add_parts(s, &c);
     if ((f || has_dates(first)) && strcmp(c.format, "%v") != 0)
         t->times.format = strcmp(c.format, "%v %K") == 0 ? format_of_clocks(s) : c.format;
+    if ((f || has_dates(first)) && !s->csv->opt->time.n)
+        propose_further_parts(s, c);
     return TSM_OK;
 }
 

@@ -23,6 +23,8 @@ follow() {
     local options=()
     if [[ $output =~ run:\ (tsm-edit[[:print:]]*) ]]; then
         eval "${BASH_REMATCH[1]}"
+    elif [[ $output =~ again\ with\ (--[a-z]+)\ ([[:graph:]]+) ]]; then
+        options=("${BASH_REMATCH[@]:1}")
     elif (($#)); then
         [[ $output =~ are\ in\ $1,\ (--units)\ ([[:graph:]]+) ]]
         options=("${BASH_REMATCH[@]:1}")
@@ -71,9 +73,9 @@ stations() {
 @test "thousands that an earlier file has left as fractions are noticed" {
     piece 0 'time;v\nD1;1.039'
     mv m.csv first.csv
-    piece 2 'time;v\nD2;950'
-    [[ $output == *'load all files again with --decimal , '* ]]
-    tsm-ingest "${place[@]}" --measurement m --decimal , first.csv m.csv
+    piece 0 'time;v\nD2;950' -q
+    [[ $output == *'load their files again with --decimal ,'* ]]
+    tsm-ingest "${place[@]}" --measurement m --decimal , first.csv
     values '1039 950'
 }
 
@@ -117,10 +119,10 @@ stations() {
     values '2 2000'
 }
 
-@test "a row of units is compared and converted like units in cells" {
+@test "a row of units gets a warning, and is converted like units in cells" {
     piece 0 'time,v\n,W\nD1,900\nD2,950'
     mv m.csv first.csv
-    piece 2 'time,v\n,kW\nD3,1.001\nD4,1.3'
+    piece 0 'time,v\n,kW\nD3,1.001\nD4,1.3'
     follow W
     values '900 950 1001 1300'
     rm -r data
@@ -130,7 +132,7 @@ stations() {
 
 @test "three decimals after larger numbers with fewer are doubted" {
     piece 0 'Zeit;v\nD1;12,5\nD2;20,5'
-    piece 2 'Zeit;v\nD3;1.039'
+    piece 0 'Zeit;v\nD3;1.039'
     follow
     values '12.5 20.5 1039'
 }
@@ -167,7 +169,8 @@ stations() {
         read -r a old b new converted <<<"$row"
         for form in 'time,v\nDAY,NUMBER UNIT' 'time,v\n,UNIT\nDAY,NUMBER'; do
             piece 0 "$(sed "s/DAY/D1/; s/NUMBER/$a/; s/UNIT/$old/" <<<"$form")"
-            piece 2 "$(sed "s/DAY/D2/; s/NUMBER/$b/; s/UNIT/$new/" <<<"$form")"
+            [[ $form == *,UNIT* ]] && expected=0 || expected=2
+            piece "$expected" "$(sed "s/DAY/D2/; s/NUMBER/$b/; s/UNIT/$new/" <<<"$form")"
             follow "$old"
             values "$a $converted"
             rm -r data
@@ -180,6 +183,100 @@ stations() {
     piece 2 'time;v\nD4;20\nD5;15.300'
     follow
     values '10 30 14800 20 15300'
+}
+
+@test "a dull day loads if the header or the row of units has its unit" {
+    for form in 'v\n,kW\n@' 'v,w\n,kW,V\n@ kW,0' 'v (kW)\n@ kW' 'v_kW\n@'; do
+        for row in D1,950 D2,1.2 D3,5.2 D4,0.3 D5,900; do
+            piece 0 "time,${form/@/$row}"
+        done
+        [ "$(tsm-inspect export data | grep -oE '=[0-9.]{3}' | xargs)" = \
+            '=950 =1.2 =5.2 =0.3 =900' ]
+        rm -r data
+    done
+    piece 0 'time,v (W)\nD1,950 W'
+    piece 2 'time,v (W)\nD2,1.2 kW'
+}
+
+@test "smaller readings load unless the stored ones fit only thousands" {
+    for row in '1225.512 931.251 1.125' '1225.500 931.250 1.500' '1500.000 2.000 3.000' \
+        '1200.000 1100.000 95.125'; do
+        read -r a b c <<<"$row"
+        piece 0 "time;v\nD1;$a\nD2;$b"
+        piece 0 "time;v\nD3;$c"
+        values "$(awk '{print $3 + 0}' <<<"$row")" "time = '2024-03-03'"
+        rm -r data
+    done
+    piece 0 'time;v\nD1;950,5\nD2;987'
+    piece 2 'time;v\nD3;1.039'
+    follow
+    values '950.5 987 1039'
+}
+
+@test "a status is no station, and hides none" {
+    for name in status MeterStatus 'data quality' weather state; do
+        piece 0 "time,$name,v\nD1,estimated,1\nD2,estimated,2"
+        [[ $output != *--tags* ]]
+        mv m.csv first.csv
+        piece 0 "time,$name,v\nD1,actual,3\nD2,actual,4"
+        values '3 4'
+        rm -r data
+        tsm-ingest "${place[@]}" --measurement m first.csv m.csv
+        values '3 4'
+        rm -r data
+    done
+    for name in weather_station state; do
+        piece 0 "time,status,$name,v\nD1,estimated,Ohio,1"
+        piece 2 "time,status,$name,v\nD1,actual,Utah,2"
+        follow
+        values 1 "$name = 'Ohio'"
+        rm -r data
+    done
+}
+
+@test "a station does not replace several others, but other changing text only gets a warning" {
+    piece 0 'time,station,v\nD1,north,1\nD2,north,2'
+    piece 0 'time,station,v\nD3,east,3'
+    piece 0 'time,station,v\nD1,north,1\nD2,north,2\nD3,north,9' -n -q
+    [[ $output == *"with another 'station'"* ]]
+    piece 2 'time,station,v\nD1,south,7\nD2,south,8\nD3,south,9'
+    follow
+    values '1 2 3' "station != 'south'"
+    values '7 8 9' "station = 'south'"
+    rm -r data
+    piece 0 'time,wind,v\nD1,north,1\nD2,east,2'
+    piece 0 'time,wind,v\nD1,south,7\nD2,south,8' -q
+    [[ $output == *"with another 'wind'"* ]]
+    values '7 8'
+}
+
+@test "names of rows shift no column" {
+    for rows in '"41",D1,1,5\n"42",D2,2,6' '7,D1,1,5\n9,D2,2,6' '"a",D1,1,5\n"b",D2,2,6'; do
+        piece 0 "date,v,w\n$rows"
+        values '1 2'
+        rm -r data
+    done
+    piece 3 'date,v\n7,D1,1\nD2,2\nD3,3'
+    values '2 3'
+    rm -r data
+    piece 3 'time,v\n"4",1700000000,1\n"5",1700000001,2' --precision s
+    [[ $output == *'add a separator before it'* ]]
+    piece 0 ',time,v\n"4",1700000000,1\n"5",1700000001,2' --precision s
+    values '1 2'
+}
+
+@test "the advice for days of the year and decimal hours gives the right times" {
+    for form in Year,DoY:2024,61 Year,DOY:2024,61 date:D1; do
+        day=${form#*:}
+        piece 2 "${form%:*},Hour,v\n$day,0,1\n$day,0.5,2\n$day,1,3\n$day,1.5,4"
+        [[ $output =~ give\ (--time\ [^\']*\'[^\']*\') ]]
+        eval "tsm-ingest ${place[*]} ${BASH_REMATCH[1]} m.csv"
+        values '1 2 3 4'
+        values 4 "time = '2024-03-01T01:30:00Z'"
+        rm -r data
+    done
+    piece 0 'Year,DoY,v\n2023,95,1\n2024,99,2'
+    values 2 'DoY = 99'
 }
 
 @test "a misspelt field does not advance the checkpoint" {
