@@ -29,7 +29,9 @@ struct node {
 
 struct tree {
     struct tsm_jsonl_line *line;
-    bool outline_only; /* nodes are counted, but not stored */
+    bool outline_only; /* nodes are counted, but not stored, and the parser serves many lines */
+    yajl_handle parser;
+    size_t length; /* of the line */
     struct node *nodes;
     size_t n, cap, most;
     size_t open[TSM_JSONL_DEPTH], depth;
@@ -118,8 +120,9 @@ static int on_end(void *tree)
     struct tree *t = tree;
     tsm_buf_byte(&t->line->outline, MARK_END);
     t->depth--;
-    if (!t->outline_only)
-        t->nodes[t->open[t->depth]].end = t->n;
+    if (t->outline_only) /* No text may follow the object, as it would reach the next line. */
+        return t->depth || yajl_get_bytes_consumed(t->parser) == t->length;
+    t->nodes[t->open[t->depth]].end = t->n;
     return 1;
 }
 
@@ -168,7 +171,7 @@ static bool has_lone_surrogate(struct tsm_str text)
 
 static int build_tree(struct tree *t, struct tsm_str text)
 {
-    const yajl_callbacks callbacks = {
+    static const yajl_callbacks callbacks = {
         .yajl_null = on_null,
         .yajl_boolean = on_boolean,
         .yajl_number = on_number,
@@ -191,13 +194,20 @@ static int build_tree(struct tree *t, struct tsm_str text)
     t->line->outline.len = t->line->texts.len = t->line->nvalues = 0;
     tsm_buf_room(&t->line->outline, text.n);
     tsm_buf_room(&t->line->texts, text.n);
-    yajl_handle parser = yajl_alloc(&callbacks, &memory, t);
-    /* yajl's own checks would pass overlong UTF-8, and an unclosed string after the object. */
-    yajl_config(parser, yajl_dont_validate_strings, 1);
-    yajl_config(parser, yajl_allow_trailing_garbage, 1);
-    const yajl_status status = yajl_parse(parser, (const unsigned char *)text.p, text.n);
-    const size_t used = yajl_get_bytes_consumed(parser);
-    yajl_free(parser);
+    t->length = text.n;
+    if (!t->parser) {
+        t->parser = yajl_alloc(&callbacks, &memory, t);
+        /* yajl's own checks would pass overlong UTF-8, and an open string after the object. */
+        yajl_config(t->parser, yajl_dont_validate_strings, 1);
+        yajl_config(t->parser, yajl_allow_trailing_garbage, 1);
+        yajl_config(t->parser, yajl_allow_multiple_values, t->outline_only);
+    }
+    const yajl_status status = yajl_parse(t->parser, (const unsigned char *)text.p, text.n);
+    const size_t used = yajl_get_bytes_consumed(t->parser);
+    if (!t->outline_only || status != yajl_status_ok || t->depth) {
+        yajl_free(t->parser);
+        t->parser = NULL;
+    }
     if (status == yajl_status_client_canceled)
         return TSM_EPARSE;
     if (status != yajl_status_ok)
@@ -318,9 +328,13 @@ int tsm_jsonl_parse(struct tsm_jsonl_line *line, struct tsm_str text, size_t mos
 
 bool tsm_jsonl_outline(struct tsm_jsonl_line *line, struct tsm_str text, size_t most)
 {
-    struct tree t = {.line = line, .most = most, .outline_only = true};
+    struct tree *t = line->tree = line->tree ? line->tree : tsm_calloc(1, sizeof *t);
+    t->line = line;
+    t->most = most;
+    t->outline_only = true;
+    t->n = t->depth = 0;
     text = tsm_csv_trim(text);
-    return text.n && build_tree(&t, text) == TSM_OK;
+    return text.n && build_tree(t, text) == TSM_OK;
 }
 
 void tsm_jsonl_line_release(struct tsm_jsonl_line *line)
@@ -331,6 +345,10 @@ void tsm_jsonl_line_release(struct tsm_jsonl_line *line)
             tsm_map_release(&line->objects[i].names[s]);
     }
     tsm_free(line->objects);
+    struct tree *t = line->tree;
+    if (t && t->parser)
+        yajl_free(t->parser);
+    tsm_free(t);
     tsm_free(line->values);
     tsm_buf_release(&line->outline);
     tsm_buf_release(&line->texts);

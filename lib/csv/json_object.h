@@ -39,6 +39,7 @@ struct tsm_jsonl_line {
     struct tsm_str *values;
     size_t nvalues, capvalues;
     struct tsm_buf texts;
+    void *tree; /* what tsm_jsonl_outline() keeps for the next line */
     struct tsm_arena arena;
 };
 
