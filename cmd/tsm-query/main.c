@@ -97,7 +97,7 @@ static const struct tsm_program program = {
                "  tsm-query -b db -f csv 'SELECT * FROM cpu' | mlr --icsv --oxtab summary\n"
                "  tsm-query -b db -f line 'SELECT * FROM cpu' | tsm-ingest -b copy\n"
                "  tsm-query 'SHOW MEASUREMENTS' 000000001-000000001.tsm\n"
-               "  tsm-query --tags room 'SELECT max(co2) FROM air GROUP BY room' air.csv\n"
+               "  tsm-query 'SELECT max(co2) FROM air GROUP BY room' air.csv\n"
                "  zcat x.lp.gz | tsm-query -f chart 'SELECT v FROM m' -\n"
                "  tsm-query -d DIR --run-continuous-queries\n"
                "  tsm-query -H http://127.0.0.1:8086 -b db 'SHOW MEASUREMENTS'\n"
@@ -368,7 +368,7 @@ static int run_query(struct run *r, char **files, const struct tsm_buf *text, st
              : text           ? run_text(r, &a, tsm_buf_view(text), err)
                               : run_shell(r, &a, &stop, err);
     tsm_client_free(a.client);
-    tsm_temp_engine_close(&r->files.scratch);
+    tsm_text_files_close(&r->files);
     return rc;
 }
 

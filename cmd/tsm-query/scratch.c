@@ -3,6 +3,7 @@
 
 #include <malloc.h>
 
+#include "base/alloc.h"
 #include "base/banned.h"
 
 enum { PROGRAM_MEMORY = 16 << 20 };
@@ -60,6 +61,28 @@ static int ensure_policy(struct tsm_temp_engine *s, struct tsm_err *err)
     return tsm_engine_rp(s->engine).n ? TSM_OK : use_policy(s, s->database, s->rp, err);
 }
 
+static void note_times(struct tsm_temp_engine *s, const struct tsm_points *batch)
+{
+    struct tsm_str name = {0};
+    for (size_t i = 0, at = 0; i < batch->n; i++) {
+        const struct tsm_point *p = &batch->points[i];
+        if (!i || !tsm_str_starts(p->raw_key, name) ||
+            (p->raw_key.n > name.n && p->raw_key.p[name.n] != ',')) {
+            name = tsm_series_measurement(p->raw_key);
+            at = tsm_map_get(&s->measurements, name, tsm_hash(name));
+        }
+        if (at == TSM_MAP_NONE) {
+            at = s->measurements.used;
+            name = tsm_arena_str(&s->names, name);
+            tsm_map_put(&s->measurements, name, tsm_hash(name), (uint32_t)at);
+            TSM_GROW(s->last, at + 1, s->caplast);
+            s->last[at] = (struct tsm_last_time){tsm_line_measurement(name, &s->names), p->time};
+        }
+        if (p->time > s->last[at].time)
+            s->last[at].time = p->time;
+    }
+}
+
 static int write_points(void *scratch, const struct tsm_points *batch, tsm_reject_fn *reject,
                         void *reject_ctx, struct tsm_err *err)
 {
@@ -71,6 +94,7 @@ static int write_points(void *scratch, const struct tsm_points *batch, tsm_rejec
         rc = tsm_engine_admit(s->engine, s->database, s->rp, &(struct tsm_points){0}, err);
     if (rc == TSM_EBUSY)
         return check_spill(rc, err);
+    note_times(s, batch);
     return rc == TSM_OK ? tsm_engine_write(s->engine, batch, reject, reject_ctx, err) : rc;
 }
 
@@ -142,4 +166,7 @@ void tsm_temp_engine_close(struct tsm_temp_engine *s)
 {
     tsm_engine_close(s->engine);
     tsm_temp_dir_remove(&s->temp);
+    tsm_map_release(&s->measurements);
+    tsm_arena_release(&s->names);
+    tsm_free(s->last);
 }

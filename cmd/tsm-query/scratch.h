@@ -9,6 +9,7 @@
 #define TSM_CMD_QUERY_SCRATCH_H
 
 #include "cli/temp_dir.h"
+#include "base/map.h"
 #include "query/context/options.h"
 #include "store/engine/load.h"
 
@@ -20,6 +21,13 @@ struct tsm_temp_engine {
     struct tsm_engine *engine;
     struct tsm_backend backend;
     struct tsm_str database, rp; /* the defaults for input that names no database or policy */
+    struct tsm_last_time {
+        struct tsm_str measurement;
+        int64_t time;
+    } * last;
+    size_t caplast;
+    struct tsm_map measurements; /* from escaped names to places in `last` */
+    struct tsm_arena names;
 };
 
 /* Opens the engine with the memory (at least 32M), jobs, database and policy of `query`, and makes

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "cli/import.h"
 #include "cli/option_value.h"
 #include "cli/stored_rows.h"
@@ -121,6 +122,53 @@ void tsm_text_files_list(const struct tsm_text_files *t, struct tsm_asker *a, co
     tsm_names_release(&names);
 }
 
+/* ---- queries --------------------------------------------------------------------------------- */
+
+/* Shifted rows lie beyond the input, so they reach to now() as usual. If a regular expression
+ * fails, the query reports that later. */
+static int64_t last_time(void *ctx, const struct tsm_select *s, int64_t now)
+{
+    const struct tsm_temp_engine *e = &((struct tsm_text_files *)ctx)->scratch;
+    int64_t last = s->shift ? now : INT64_MIN;
+    for (const struct tsm_source *from = s->sources; from < s->sources + s->nsources; from++) {
+        const int64_t inner = from->subquery ? last_time(ctx, from->subquery, now) : last;
+        last = inner > last ? inner : last;
+        for (size_t i = 0; i < e->measurements.used; i++)
+            if (e->last[i].time > last &&
+                (from->regex
+                     ? tsm_regex_match(from->regex->u.regex.re, e->last[i].measurement, NULL)
+                     : tsm_str_eq(from->name, e->last[i].measurement)))
+                last = e->last[i].time;
+    }
+    return last == INT64_MIN ? now : last;
+}
+
+static bool is_doubled(void *ctx, struct tsm_str name)
+{
+    return tsm_csv_uses(&((struct tsm_text_files *)ctx)->needs, name, 0) & TSM_CSV_DOUBLED;
+}
+
+/* The shell has loaded the files before it knew the statement. */
+static void warn_of_fields(void *ctx, const struct tsm_statement *st, int code, const char *error)
+{
+    const struct tsm_text_files *t = ctx;
+    struct tsm_asker a = {.options = *t->query};
+    struct tsm_csv_needs needs = {0};
+    (void)error;
+    tsm_columns_of(st, 1, &needs);
+    for (size_t i = 0; code == TSM_OK && i < needs.n; i++) {
+        const struct tsm_str name = needs.columns[i].name;
+        bool field;
+        if (needs.columns[i].uses & TSM_CSV_GROUPS &&
+            tsm_ask_has(&a, "SHOW FIELD KEYS", name, &field, NULL) == TSM_OK && field)
+            tsm_complain(t->program,
+                         "warning: '%.*s' was loaded as a field; to group a table by "
+                         "it, start the shell with --tags",
+                         (int)name.n, name.p);
+    }
+    tsm_free(needs.columns);
+}
+
 /* ---- loading --------------------------------------------------------------------------------- */
 
 /* A query sees all points of an export, so its policies get no duration and no write limits. */
@@ -164,16 +212,15 @@ static bool fetch(void *ctx, struct tsm_str database, const struct tsm_csv_reque
     return false;
 }
 
-static int check_query(struct tsm_str text, enum tsm_dialect dialect, struct tsm_err *err)
+static int check_query(struct tsm_str text, enum tsm_dialect dialect, struct tsm_ast *ast,
+                       struct tsm_err *err)
 {
-    struct tsm_ast ast;
-    int rc = tsm_parse_query_bound(tsm_str_trim(text), NULL, dialect, &ast, err);
-    for (size_t i = 0; rc == TSM_OK && i < ast.nstatements; i++) {
-        const struct tsm_statement *st = &ast.statements[i];
+    int rc = tsm_parse_query_bound(tsm_str_trim(text), NULL, dialect, ast, err);
+    for (size_t i = 0; rc == TSM_OK && i < ast->nstatements; i++) {
+        const struct tsm_statement *st = &ast->statements[i];
         if (tsm_statement_changes(st) || (st->kind == TSM_STATEMENT_SELECT && st->u.select->target))
             rc = tsm_err_set(err, TSM_EQUERY, TSM_SCRATCH_READ_ONLY);
     }
-    tsm_ast_release(&ast);
     return rc;
 }
 
@@ -234,9 +281,18 @@ int tsm_text_files_load(struct tsm_text_files *t, struct tsm_str text,
     if (query->memory < LEAST_MEMORY)
         tsm_usage(t->program, "option --memory: reading text files needs at least 32M");
     tsm_csv_arguments_check(t->program, t->arguments, &load);
-    int rc = check_query(text, query->dialect, err);
+    int rc = check_query(text, query->dialect, &t->ast, err);
     if (rc != TSM_OK)
         return rc == TSM_EPARSE ? TSM_OK : rc;
+    /* The shell's statements are not known yet, and files are compared by all their columns. */
+    t->needs.all = !t->ast.nstatements || query->nfiles > 1;
+    tsm_columns_of(t->ast.statements, t->ast.nstatements, &t->needs);
+    load.csv_options.needs = &t->needs;
+    query->last_time = last_time;
+    query->is_doubled = is_doubled;
+    query->ran = t->ast.nstatements || common->quiet ? NULL : warn_of_fields;
+    query->text_ctx = query->ran_ctx = t;
+    t->query = query;
     t->memory = query->memory / 4;
     query->nfiles = 0;
     query->database = load.database;
@@ -247,4 +303,11 @@ int tsm_text_files_load(struct tsm_text_files *t, struct tsm_str text,
     if (rc == TSM_OK)
         rc = tsm_temp_engine_finish(&t->scratch, query, err);
     return rc == TSM_OK ? choose_database(t, query, err) : rc;
+}
+
+void tsm_text_files_close(struct tsm_text_files *t)
+{
+    tsm_temp_engine_close(&t->scratch);
+    tsm_free(t->needs.columns);
+    tsm_ast_release(&t->ast);
 }

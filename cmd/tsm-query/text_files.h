@@ -4,13 +4,17 @@
 
 #include "cli/csv_input.h"
 #include "cli/rejects.h"
+#include "tsm-query/columns.h"
 #include "tsm-query/scratch.h"
 
 struct tsm_text_files {
     const struct tsm_program *program;
     struct tsm_csv_arguments *arguments;
     bool names_database; /* true if the user chose the database explicitly, not by $TSM_DB */
-    /* The caller zeroes the rest, and closes `scratch` in the end. */
+    /* The caller zeroes the rest. */
+    const struct tsm_query_options *query;
+    struct tsm_ast ast;
+    struct tsm_csv_needs needs;
     struct tsm_temp_engine scratch;
     size_t memory; /* the limit of a query that compares the files with each other */
     struct tsm_rejects rejects;
@@ -26,6 +30,8 @@ bool tsm_text_files_given(char *const *operands);
  * or would change data (TSM_EQUERY). Invalid options end the program. */
 int tsm_text_files_load(struct tsm_text_files *t, struct tsm_str text,
                         struct tsm_query_options *query, struct tsm_err *err);
+/* Call it also if nothing was loaded. */
+void tsm_text_files_close(struct tsm_text_files *t);
 
 /* Runs the SHOW statement `show`, and prints up to 10 names on stderr, quoted for InfluxQL. */
 void tsm_text_files_list(const struct tsm_text_files *t, struct tsm_asker *a, const char *title,

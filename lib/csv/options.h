@@ -56,6 +56,8 @@ struct tsm_csv_options {
     struct tsm_csv_time times;
     /* Numbers in the column "time", or in that of `time`, are nanoseconds whatever their size. */
     bool nanoseconds;
+
+    struct tsm_csv_needs *needs; /* csv/needs.h; NULL unless the input is read for a query */
 };
 
 #endif

@@ -4,6 +4,7 @@
  */
 #include "base/num.h"
 #include "base/sort.h"
+#include "csv/needs.h"
 #include "csv/series.h"
 #include "format/line_exact.h"
 #include "base/banned.h"
@@ -368,10 +369,30 @@ static void remember_tags(const struct assigning *a)
     }
 }
 
+/* Makes tags of the columns that a query groups by, and marks those that are fields as well.
+ * Returns true if there is a new tag. */
+static bool tag_groups(struct tsm_csv_needs *needs, struct tsm_csv_table *t, bool *doubled)
+{
+    bool any = false;
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        struct tsm_csv_column *c = &t->columns[i];
+        if (!(tsm_csv_uses(needs, c->name, 0) & TSM_CSV_GROUPS) || i == t->value_column ||
+            (c->role && c->role != TSM_CSV_FIELD && !c->promoted) || !tsm_csv_fits_key(c->name))
+            continue;
+        doubled[i] = c->role && tsm_csv_doubles(needs, c->name, c->promoted);
+        any |= !c->promoted;
+        c->role = TSM_CSV_TAG;
+        c->constant.n = 0;
+        c->label = false;
+    }
+    return any;
+}
+
 int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                          struct tsm_err *err)
 {
     struct assigning a = {.csv = csv, .t = t, .rows = rows};
+    bool *doubled = tsm_arena_calloc(&t->arena, t->ncolumns);
     find_maker(&a);
     int rc = find_measurement(&a, err);
     if (rc == TSM_OK)
@@ -387,10 +408,16 @@ int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct ts
     if (rc == TSM_OK) {
         number_fields(csv, t);
         rc = tsm_csv_find_series(csv, t, rows, err);
+        /* The query comes second, so that it changes the role of no other column. */
+        if (tag_groups(csv->opt->needs, t, doubled) && rc == TSM_EUSAGE)
+            rc = tsm_csv_find_series(csv, t, rows, err);
     }
     if (rc == TSM_OK) {
         tsm_csv_order_tags(t);
         remember_tags(&a);
     }
+    for (size_t i = 0; i < t->ncolumns; i++)
+        if (doubled[i]) /* it stays in t->tags */
+            t->columns[i].role = TSM_CSV_FIELD;
     return rc;
 }

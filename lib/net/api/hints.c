@@ -81,7 +81,8 @@ static struct span span_at(struct tsm_arena *arena, const struct tsm_ast *ast, i
         const struct tsm_statement *st = &ast->statements[i];
         struct tsm_compiled c;
         if (st->kind == TSM_STATEMENT_SELECT &&
-            tsm_compile(arena, st->u.select, now, &c, &(struct tsm_err){0}) == TSM_OK)
+            tsm_compile(arena, st->u.select, &(struct tsm_query_options){.now = now}, &c,
+                        &(struct tsm_err){0}) == TSM_OK)
             widen(&s, &c);
     }
     return s;

@@ -9,6 +9,7 @@
 #include "query/context/tasks.h"
 #include "sys/fs.h"
 
+struct tsm_select;
 struct tsm_select_source;
 struct tsm_statement;
 
@@ -30,6 +31,11 @@ struct tsm_query_options {
     /* Gets the points of SELECT INTO in place of the backend. May be NULL. */
     int (*divert)(void *ctx, const struct tsm_points *points, struct tsm_err *err);
     void *divert_ctx;
+    /* For text files; both may be NULL. last_time() returns where GROUP BY time() ends by default.
+     * is_doubled() tells if a tag and a field of that name are one column, for wildcards. */
+    int64_t (*last_time)(void *ctx, const struct tsm_select *s, int64_t now);
+    bool (*is_doubled)(void *ctx, struct tsm_str name);
+    void *text_ctx;
     /* For another machine that merges answers: SHOW … CARDINALITY lists what it would count, except
      * series. */
     bool list_items;

@@ -132,7 +132,7 @@ static int run_measurement(struct tsm_query_ctx *q, const struct tsm_select *s, 
     if (!code && one->nsources) {
         struct tsm_compiled c;
         one->slimit = one->soffset = 0;
-        code = tsm_compile(&arena, one, q->opt->now, &c, err);
+        code = tsm_compile(&arena, one, q->opt, &c, err);
         c.one_of_several = true;
         code = code ? code : tsm_shift_plan(&c, q->opt->now, err);
         code = code ? code : select(q, &c, sink, err);

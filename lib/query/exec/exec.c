@@ -33,7 +33,7 @@ int tsm_select_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct t
     struct tsm_compiled c;
     int code = tsm_select_check_sources(q, s, err);
     if (!code)
-        code = tsm_compile(&arena, s, q->opt->now, &c, err);
+        code = tsm_compile(&arena, s, q->opt, &c, err);
     if (!code)
         code = tsm_shift_plan(&c, q->opt->now, err);
     if (!code)

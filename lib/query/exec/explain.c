@@ -320,7 +320,7 @@ static int explain(struct explainer *x, const struct tsm_select *s)
     struct tsm_compiled c = {0};
     int rc = tsm_select_check_sources(x->q, s, x->err);
     if (rc == TSM_OK)
-        rc = tsm_compile(&x->arena, s, x->q->opt->now, &c, x->err);
+        rc = tsm_compile(&x->arena, s, x->q->opt, &c, x->err);
     c.one_of_several = tsm_runs_for_each_measurement(s);
     if (rc == TSM_OK)
         rc = tsm_shift_plan(&c, x->q->opt->now, x->err);

@@ -7,6 +7,7 @@
 #include "base/account.h"
 #include "base/time.h"
 #include "meta/level.h"
+#include "query/context/options.h"
 #include "query/expr/calendar_call.h"
 #include "query/expr/feature.h"
 #include "query/expr/reduce.h"
@@ -151,7 +152,7 @@ static int preprocess(struct tsm_compiler *k)
     c->tmin = range.has_min ? range.min : TSM_TIME_MIN;
     /* With GROUP BY time() the range ends at now(), unless the statement says otherwise. */
     bool bounded = c->strict && c->around && c->around->tmax < TSM_TIME_MAX;
-    c->tmax = range.has_max ? range.max : c->interval && !bounded ? k->now : TSM_TIME_MAX;
+    c->tmax = range.has_max ? range.max : c->interval && !bounded ? k->end : TSM_TIME_MAX;
     if (c->interval < 0)
         c->interval = 0;
     return TSM_OK;
@@ -328,6 +329,7 @@ static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select 
                                .calendar = s->zone.n ? s->location : o->calendar,
                                .strict = o->strict};
     struct tsm_compiler k = {.c = c, .err = outer->err, .now = outer->now, .only_selectors = true};
+    k.end = outer->end;
     int code = preprocess(&k);
     if (code)
         return code;
@@ -381,7 +383,7 @@ static bool is_strict(const struct tsm_select *s)
     return is;
 }
 
-int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, int64_t now,
+int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, const struct tsm_query_options *o,
                 struct tsm_compiled *c, struct tsm_err *err)
 {
     bool strict = is_strict(s) || tsm_select_feature(s).level >= TSM_LEVEL_EXPRESSIONS;
@@ -390,7 +392,8 @@ int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, int64_t now,
                                .strict = strict,
                                .calendar = s->location,
                                .descending = s->descending};
-    struct tsm_compiler k = {.c = c, .err = err, .now = now, .only_selectors = true};
+    struct tsm_compiler k = {.c = c, .err = err, .now = o->now, .only_selectors = true};
+    k.end = o->last_time ? o->last_time(o->text_ctx, s, o->now) : o->now;
     int code = preprocess(&k);
     if (!code)
         code = compile_rest(&k);

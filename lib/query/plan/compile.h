@@ -66,8 +66,10 @@ struct tsm_compiled {
     int64_t shown_tmin; /* with `shift`: tmin as the outer SELECT sees it */
 };
 
+struct tsm_query_options;
+
 /* Fills *c. It points into the arena and into the statement. TSM_EQUERY with influxd's text. */
-int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, int64_t now,
+int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, const struct tsm_query_options *o,
                 struct tsm_compiled *c, struct tsm_err *err);
 
 /* The first time that is read for so many intervals before the answer; if that descends, the last

@@ -365,6 +365,7 @@ int tsm_plan_open(struct tsm_plan *p, struct tsm_query_ctx *q, const struct tsm_
                   struct tsm_err *err)
 {
     begin_plan(p, q->opt->control);
+    p->opt = q->opt;
     p->tmin = INT64_MIN;
     p->nindexes = c->stmt->nsources;
     p->indexes = tsm_arena_calloc(&p->arena, p->nindexes * sizeof(struct tsm_shard_index *));

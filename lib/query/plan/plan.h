@@ -144,8 +144,9 @@ struct tsm_plan {
     size_t ngroups;
     struct tsm_plan_member *members; /* group by group; in each group in the order of the units */
     size_t nmembers;
-    struct tsm_query_control *control; /* NULL: none */
-    unsigned rounds;                   /* for tsm_control_round() */
+    const struct tsm_query_options *opt; /* may be NULL */
+    struct tsm_query_control *control;   /* NULL: none */
+    unsigned rounds;                     /* for tsm_control_round() */
     /* While a pass runs that may give up, it may read this multiple of max-select-point. */
     size_t speculative;
     /* tsm_plan_series() may drop, and has dropped, the keys of fields that are not read. */

@@ -197,7 +197,7 @@ int tsm_system_select_open(struct tsm_system_select *x, struct tsm_query_ctx *q,
     tsm_cursor_init(&x->cursor, NULL);
     int rc = make_sources(x, show, err);
     if (rc == TSM_OK)
-        rc = tsm_compile(&x->arena, &x->select, q->opt->now, &x->compiled, err);
+        rc = tsm_compile(&x->arena, &x->select, q->opt, &x->compiled, err);
     if (rc == TSM_OK)
         rc = tsm_plan_open(&x->plan, q, &x->compiled, err);
     x->visible = rc == TSM_OK && sees_zero(x, aggregate);

@@ -163,6 +163,13 @@ static void note_text(struct tsm_load_reader *r, const struct tsm_buf *text, siz
     r->nhead += n;
 }
 
+/* A query waits for the end anyway, so a piped table gets the sample and the pieces of a file. */
+static bool is_patient(const struct tsm_load_reader *r)
+{
+    const struct tsm_csv_options *opt = &r->opt->csv_options;
+    return opt->needs && r->file->format != TSM_LOAD_LINE && !tsm_str_eq(opt->time, TSM_STR("now"));
+}
+
 /* Appends up to max more bytes to the text. When a pipe gives nothing for a while, it returns
  * what has come, which may be nothing. So lines without a timestamp soon get the time of their
  * arrival. */
@@ -187,6 +194,8 @@ static int read_more(struct tsm_load_reader *r, struct tsm_buf *text, size_t max
             replace_cr(text, before);
         if (rc != TSM_OK)
             return rc;
+        if (is_patient(r))
+            continue;
         if (!waiting && text->len == before)
             break;
         if (r->regular || text->len == start)
@@ -403,7 +412,7 @@ static int begin_csv(struct tsm_load_reader *r, struct tsm_str text, bool comple
         .name = r->file->name,
         .stem = r->stem,
         .now = now - now % r->opt->unit,
-        .live = !r->regular,
+        .live = !r->regular && (r->layout.json || !is_patient(r)),
         .memory = r->opt->memory / 2,
         .rest = rest_of_file(r, tsm_str(text.p, n + rows.n)),
         .samples = r->opt->npaths > 1 ? &r->samples : NULL,

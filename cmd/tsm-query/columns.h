@@ -1,0 +1,11 @@
+/* tsm-query/columns.h: finds out how a query uses the columns of text files. */
+#ifndef TSM_CMD_QUERY_COLUMNS_H
+#define TSM_CMD_QUERY_COLUMNS_H
+
+#include "csv/needs.h"
+#include "influxql/ast.h"
+
+/* Adds to `needs`, which then borrows names from the statements. The caller frees its columns. */
+void tsm_columns_of(const struct tsm_statement *statements, size_t n, struct tsm_csv_needs *needs);
+
+#endif
