@@ -15,6 +15,7 @@
 #include "base/parallel.h"
 #include "base/sort.h"
 #include "base/time.h"
+#include "csv/needs.h"
 #include "format/import_line.h"
 #include "format/string_limit.h"
 #include "store/engine/load_reader.h"
@@ -408,6 +409,8 @@ static int write_points(struct load *l, struct batch *b, size_t from, size_t to,
         part.n = 0;
     if (l->opt->limit_strings)
         tsm_points_limit_strings(&part, add_reject, b);
+    if (b->piece.csv)
+        tsm_csv_prune(l->opt->csv_options.needs, &part);
     if (part.n && !l->database.len)
         return tsm_err_set(err, TSM_EUSAGE,
                            "%s names no database for its points, and none is given", l->file->name);
