@@ -18,7 +18,7 @@
 #   large    compaction of a shard of 20 GB; needs 42 GB of disk
 #   placement  CPU time for new measurements in a cluster, up to 200,000; only printed
 #   dialects   CSV files that load without options, beside DuckDB; needs `make releases`
-#   in_place   queries of a CSV file of 100 MB, beside DuckDB
+#   in_place   queries of 100 MB of CSV and of JSON lines, beside DuckDB
 #   extensions months, joins, fill(carry) and date_part() beside plain InfluxQL, and the cost
 #              of --max-select-points; only printed
 #   release    loading, starting and small queries beside the programs in BESIDE=FOLDER
