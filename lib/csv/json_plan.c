@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "csv/json.h"
 #include "csv/number.h"
+#include "format/line_fit.h"
 #include "base/banned.h"
 
 enum {
@@ -19,7 +20,9 @@ struct plan {
         struct tsm_str key;
         size_t cell; /* its column in the table, or TSM_CSV_NO_COLUMN */
         bool rival;  /* its text may make the time ambiguous */
+        bool number; /* its text has no blanks, and cannot mean "no value" */
     } * items;
+    bool plain; /* line protocol surely can express the names of the fields */
 };
 
 /* The scratch memory of one thread. */
@@ -81,14 +84,17 @@ void tsm_jsonl_plans_add(struct tsm_jsonl_plans *plans, struct tsm_jsonl_line *l
         return;
     struct plan p = {.measurement = tsm_arena_str(arena, tsm_jsonl_measurement(csv, o, &from)),
                      .time = (size_t)(time - o->members),
-                     .items = tsm_arena_alloc(arena, size)};
+                     .items = tsm_arena_alloc(arena, size),
+                     .plain = true};
     p.from = from ? (size_t)(from - o->members) : SIZE_MAX;
     for (size_t i = 0; i < o->n; i++) {
         const struct tsm_jsonl_member *m = &o->members[i];
         p.items[i] = (struct item){steps[i], tsm_arena_str(arena, m->name), TSM_CSV_NO_COLUMN,
-                                   tsm_jsonl_is_rival(csv, m, time)};
+                                   tsm_jsonl_is_rival(csv, m, time),
+                                   m->type == TSM_FLOAT && !csv->nnulls};
         p.items[i].step.name = tsm_arena_str(arena, steps[i].name);
         p.items[i].step.tag = tsm_arena_str(arena, steps[i].tag);
+        p.plain &= !steps[i].name.n || tsm_line_is_plain(TSM_STR("m"), steps[i].name);
         plans->has_empty |= steps[i].action == TSM_JSONL_EMPTY;
     }
     for (size_t i = 0; i < t->ncolumns; i++) {
@@ -159,9 +165,10 @@ static bool follow(const struct tsm_jsonl_plans *plans, struct reader *r, struct
             return false;
         if (step->tag.n)
             series.tags[series.ntags++] = (struct tsm_tag){step->tag, text};
-        if (step->action != TSM_JSONL_FIELD || tsm_jsonl_is_missing(csv, text, step->type))
+        if (step->action != TSM_JSONL_FIELD ||
+            (!p->items[i].number && tsm_jsonl_is_missing(csv, text, step->type)))
             continue;
-        const struct tsm_str bare = tsm_csv_trim(text);
+        const struct tsm_str bare = p->items[i].number ? text : tsm_csv_trim(text);
         struct tsm_field *f = &note->fields[point.nfields++];
         *f = (struct tsm_field){.name = step->name, .type = step->type};
         if (f->type == TSM_STRING)
@@ -170,8 +177,15 @@ static bool follow(const struct tsm_jsonl_plans *plans, struct reader *r, struct
                  (f->type == TSM_FLOAT && !step->given && tsm_csv_loses_digits(bare, f->value.f)))
             return false;
     }
-    if (!point.nfields || tsm_jsonl_make_key(&series, &point, note->fields, arena, &r->key))
+    if (!point.nfields)
         return false;
+    tsm_buf_reset(&r->key);
+    if (p->plain && tsm_line_make_usual_key(&r->key, &series) && r->key.len < TSM_KEY_MAX / 2) {
+        point.raw_key = tsm_arena_str(arena, tsm_buf_view(&r->key));
+        point.hash = tsm_hash(point.raw_key);
+    } else if (tsm_jsonl_make_key(&series, &point, note->fields, arena, &r->key)) {
+        return false;
+    }
     *note = (struct tsm_jsonl_note){point, r->scan.later};
     notes->len += sizeof *note + point.nfields * sizeof *note->fields;
     return true;

@@ -57,7 +57,9 @@ static struct tsm_buf load(const struct tsm_csv_options *opt, bool live, struct 
     for (size_t i = 0; i < 2 && rc == TSM_OK; i++) {
         struct tsm_csv_part part = {
             .text = pieces[i], .points = &points, .reject = count_reject, .ctx = &rejects};
+        tsm_csv_parse(csv, &part);
         rc = tsm_csv_settle(csv, &part, 0, &err);
+        tsm_buf_release(&part.notes);
     }
     tsm_csv_close(csv);
     for (size_t i = 0; i < points.n; i++) {
