@@ -127,7 +127,7 @@ void tsm_csv_end_among_files(struct tsm_csv *csv)
     if (csv->json && csv->failed && run && run->n) /* that reader rejects clashing lines itself */
         tsm_csv_tell(csv, TSM_CSV_LOSS, 0, "lines may clash with those of an earlier file; %s",
                      make_remedy(csv, csv->opt->measurement));
-    if (!csv->settled.any)
+    if (!run || !csv->settled.any)
         return;
     TSM_GROW(run->times, run->n + 1, run->cap);
     run->times[run->n++] = csv->settled;
