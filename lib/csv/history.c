@@ -57,7 +57,7 @@ static void advise_on_label(struct tsm_csv *csv)
     for (size_t i = 0; i < t->ncolumns; i++) {
         const struct tsm_csv_column *c = &t->columns[i];
         label = !label && tsm_csv_may_name_source(c) ? c : label;
-        if (c == label || c->role == TSM_CSV_TAG)
+        if (c->role == TSM_CSV_TAG || c == label)
             tsm_csv_add_name(&list, c->name);
     }
     tsm_csv_add_option(&option, "tags", tsm_buf_view(&list));
