@@ -7,6 +7,7 @@
 #include "csv/history.h"
 #include "csv/json.h"
 #include "csv/json_plan.h"
+#include "csv/needs.h"
 #include "csv/number.h"
 #include "csv/series.h"
 #include "csv/time_sample.h"
@@ -462,7 +463,10 @@ static int read_member(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bo
     enum tsm_csv_role role = choose_role(csv->opt, rule, m->section, known, c && c->promoted);
     if (rule)
         rule->used = true;
-    if (role == TSM_CSV_IGNORED)
+    const unsigned uses = tsm_csv_uses(csv->opt->needs, name, 0);
+    const bool groups = uses & TSM_CSV_GROUPS && !(rule && rule->role == TSM_CSV_TAG) &&
+                        !tsm_jsonl_get(j->object, TSM_JSONL_TAGS, m->name);
+    if (role == TSM_CSV_IGNORED && !groups)
         return TSM_OK;
     if (!name.n)
         return REJECT(j, "a key is empty");
@@ -474,11 +478,14 @@ static int read_member(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bo
     /* A tag and a field may have the same name. */
     if (m->section != TSM_JSONL_TAGS && tsm_jsonl_get(j->object, TSM_JSONL_TAGS, m->name))
         role = TSM_CSV_FIELD;
-    if (role == TSM_CSV_FIELD)
-        return add_field(j, m, name, rule ? rule->type : TSM_NONE, known);
-    j->steps[m - j->object->members].tag = name;
-    add_tag(j, name, m->text);
-    return TSM_OK;
+    if (groups || role == TSM_CSV_TAG) {
+        j->steps[m - j->object->members].tag = name;
+        add_tag(j, name, m->text);
+    }
+    bool field = role == TSM_CSV_FIELD;
+    if (groups && role != TSM_CSV_IGNORED)
+        field = uses & TSM_CSV_DOUBLED || tsm_csv_doubles(csv->opt->needs, name, !field);
+    return field ? add_field(j, m, name, rule ? rule->type : TSM_NONE, known) : TSM_OK;
 }
 
 /* ---- points ---- */
