@@ -15,6 +15,7 @@
 #include "format/tsm_file.h"
 #include "influxql/parser.h"
 #include "query/change/change.h"
+#include "query/exec/window.h"
 #include "base/banned.h"
 
 enum { LEAST_MEMORY = 32 << 20, SHOWN = 10 };
@@ -141,6 +142,18 @@ static int64_t last_time(void *ctx, const struct tsm_select *s, int64_t now)
                 last = e->last[i].time;
     }
     return last == INT64_MIN ? now : last;
+}
+
+/* The last interval is whole, and all subqueries reach as far as their statement. */
+static int64_t end_of_range(void *ctx, const struct tsm_compiled *c, int64_t now)
+{
+    const struct tsm_compiled *top = c;
+    if (c->around && c->around->tmax < TSM_TIME_MAX)
+        return c->around->tmax;
+    while (top->around)
+        top = top->around;
+    const int64_t last = last_time(ctx, top->stmt, now);
+    return c->interval > 0 && last != now ? tsm_window_at(c, last).end - 1 : last;
 }
 
 static bool is_doubled(void *ctx, struct tsm_str name)
@@ -288,7 +301,7 @@ int tsm_text_files_load(struct tsm_text_files *t, struct tsm_str text,
     t->needs.all = !t->ast.nstatements || query->nfiles > 1;
     tsm_columns_of(t->ast.statements, t->ast.nstatements, &t->needs);
     load.csv_options.needs = &t->needs;
-    query->last_time = last_time;
+    query->last_time = end_of_range;
     query->is_doubled = is_doubled;
     query->ran = t->ast.nstatements || common->quiet ? NULL : warn_of_fields;
     query->text_ctx = query->ran_ctx = t;

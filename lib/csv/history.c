@@ -89,7 +89,8 @@ static void advise(struct tsm_csv *csv, const struct tsm_points *points)
     struct tsm_str measurement = tsm_csv_measurement_of(points->points, &csv->arena);
     bool first_load = !t->maker && csv->context.known->ask && !csv->context.known->unreadable;
     for (size_t i = 0; i < t->ntags; i++)
-        warn_of_split(csv, measurement, t->columns[t->tags[i].column].name);
+        if (t->columns[t->tags[i].column].role == TSM_CSV_TAG) /* a query may need it as both */
+            warn_of_split(csv, measurement, t->columns[t->tags[i].column].name);
     for (size_t i = 0; i < csv->nkinds; i++)
         first_load &= !csv->kinds[i]->known;
     if (first_load)

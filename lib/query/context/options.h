@@ -9,7 +9,7 @@
 #include "query/context/tasks.h"
 #include "sys/fs.h"
 
-struct tsm_select;
+struct tsm_compiled;
 struct tsm_select_source;
 struct tsm_statement;
 
@@ -33,7 +33,7 @@ struct tsm_query_options {
     void *divert_ctx;
     /* For text files; both may be NULL. last_time() returns where GROUP BY time() ends by default.
      * is_doubled() tells if a tag and a field of that name are one column, for wildcards. */
-    int64_t (*last_time)(void *ctx, const struct tsm_select *s, int64_t now);
+    int64_t (*last_time)(void *ctx, const struct tsm_compiled *c, int64_t now);
     bool (*is_doubled)(void *ctx, struct tsm_str name);
     void *text_ctx;
     /* For another machine that merges answers: SHOW … CARDINALITY lists what it would count, except

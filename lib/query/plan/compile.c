@@ -152,7 +152,9 @@ static int preprocess(struct tsm_compiler *k)
     c->tmin = range.has_min ? range.min : TSM_TIME_MIN;
     /* With GROUP BY time() the range ends at now(), unless the statement says otherwise. */
     bool bounded = c->strict && c->around && c->around->tmax < TSM_TIME_MAX;
-    c->tmax = range.has_max ? range.max : c->interval && !bounded ? k->end : TSM_TIME_MAX;
+    c->tmax = range.has_max ? range.max : TSM_TIME_MAX;
+    if (!range.has_max && c->interval && !bounded)
+        c->tmax = k->opt->last_time ? k->opt->last_time(k->opt->text_ctx, c, k->now) : k->now;
     if (c->interval < 0)
         c->interval = 0;
     return TSM_OK;
@@ -329,7 +331,7 @@ static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select 
                                .calendar = s->zone.n ? s->location : o->calendar,
                                .strict = o->strict};
     struct tsm_compiler k = {.c = c, .err = outer->err, .now = outer->now, .only_selectors = true};
-    k.end = outer->end;
+    k.opt = outer->opt;
     int code = preprocess(&k);
     if (code)
         return code;
@@ -393,7 +395,7 @@ int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, const struct ts
                                .calendar = s->location,
                                .descending = s->descending};
     struct tsm_compiler k = {.c = c, .err = err, .now = o->now, .only_selectors = true};
-    k.end = o->last_time ? o->last_time(o->text_ctx, s, o->now) : o->now;
+    k.opt = o;
     int code = preprocess(&k);
     if (!code)
         code = compile_rest(&k);

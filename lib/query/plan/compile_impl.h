@@ -9,7 +9,7 @@ struct tsm_compiler {
     struct tsm_compiled *c;
     struct tsm_err *err;
     int64_t now;
-    int64_t end; /* of GROUP BY time() without an upper bound */
+    const struct tsm_query_options *opt;
     bool only_selectors, has_distinct, has_auxiliary;
     bool allow_wildcard; /* in the field that is being compiled */
     /* the name of a call of top() or bottom(); NULL: there has been none */

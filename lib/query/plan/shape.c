@@ -70,7 +70,7 @@ static void collect_names(struct tsm_shaper *k)
         const struct tsm_unit *unit = &k->p->units[u];
         for (size_t i = 0; i < unit->nfields; i++)
             if (!unit->fields[i].hidden &&
-                !(is_doubled(k->p, unit, unit->fields[i].name) &&
+                !(!k->c->around && is_doubled(k->p, unit, unit->fields[i].name) &&
                   tsm_name_set_find(&dimensions, unit->fields[i].name, 0) != SIZE_MAX))
                 add_name(&l, unit->fields[i].name, unit->fields[i].wildcard, false);
         for (size_t i = 0; i < unit->ntags && !wildcard; i++)

@@ -1,0 +1,121 @@
+#!/usr/bin/env bats
+# tests/tools/query_columns.bats: how a query decides what is read from CSV and JSON files.
+# shellcheck disable=SC2030,SC2031,SC2154 # run sets output and stderr
+bats_require_minimum_version 1.5.0
+
+setup() {
+    export PATH=${BUILD:-$BATS_TEST_DIRNAME/../../build}:$PATH
+    unset TSM_DATA TSM_DB TSM_HOST
+    cd "$BATS_TEST_TMPDIR" || return
+    table 0,a,2,1 1,b,10,2 3,a,10,4
+}
+
+# Writes m.csv and m.jsonl from rows of hour, shop, id and value.
+table() {
+    printf '%s\n' "$@" | awk -F, 'BEGIN { print "time,shop,id,v" >"m.csv" } {
+        t = "2020-01-01T0" $1 ":00:00Z"
+        print t "," $2 "," $3 "," $4 >"m.csv"
+        printf "{\"time\":\"%s\",\"shop\":\"%s\",\"id\":%s,\"v\":%s}\n", t, $2, $3, $4 >"m.jsonl" }'
+}
+
+query() { tsm-query -q --no-header --precision h "$@"; }
+
+# Both files give these rows. The hours of 2020 begin at 438288.
+gives() {
+    for file in m.csv m.jsonl; do
+        query "$1" $file >answer
+        diff <(xargs <answer) - <<<"$2"
+    done
+}
+
+@test "a column in GROUP BY groups, and keeps its type" {
+    gives 'SELECT sum(v) FROM m GROUP BY shop' 'a,0,5 b,0,2'
+    gives 'SELECT sum(v) FROM m WHERE id > 3 GROUP BY id' '10,0,6'
+    gives 'SELECT sum(id), count(shop) FROM m GROUP BY id, shop' '10,a,0,10,1 10,b,0,10,1 2,a,0,2,1'
+    gives 'SELECT sum(*) FROM m WHERE id > 3 GROUP BY id' '10,0,6'
+    gives 'SELECT sum(v) FROM (SELECT * FROM m) GROUP BY shop' 'a,0,5 b,0,2'
+    gives 'SELECT sum(v) FROM (SELECT * FROM m GROUP BY id) WHERE id > 3' 0,6
+    gives 'SELECT sum(v) FROM m GROUP BY shop ORDER BY shop DESC' 'b,0,2 a,0,5'
+}
+
+@test "other statements see a grouped column as before" {
+    for file in m.csv m.jsonl; do
+        for text in 'SELECT * FROM m' 'SELECT sum(id) FROM m' 'SHOW FIELD KEYS' \
+            'SELECT * FROM (SELECT * FROM m)'; do
+            query -f json "$text" $file | jq -e '.results[0].series' >expected
+            query -f json "$text; SELECT sum(v) FROM m GROUP BY id" $file |
+                jq '.results[0].series' | diff expected -
+        done
+    done
+}
+
+@test "GROUP BY tells rows of one time apart" {
+    table 0,a,1,1.5 0,a,2,2.5 1,a,1,3.5 1,a,2,4.5
+    gives 'SELECT sum(v) FROM m WHERE id > 1 GROUP BY id' '2,0,7'
+    gives "SELECT sum(v) FROM m WHERE id = '2' GROUP BY id" '2,0,7'
+    table 0,a,1.5,1.5 0,a,2.5,2.5 1,a,1.5,3.5
+    run -2 query 'SELECT sum(v) FROM m' m.csv
+    gives 'SELECT sum(v) FROM m GROUP BY id' '1.5,0,5 2.5,0,2.5'
+}
+
+@test "GROUP BY tells files apart" {
+    for suffix in csv jsonl; do
+        table 0,a,1,1 1,a,1,2
+        mv m.$suffix a.$suffix
+        table 0,b,1,4 1,b,1,8
+        run -0 query --measurement m 'SELECT sum(v), count(shop) FROM m GROUP BY shop' {a,m}.$suffix
+        [ "$output" = $'a,0,3,2\nb,0,12,2' ]
+    done
+}
+
+@test "GROUP BY time() ends with its measurement, unless WHERE has an end" {
+    gives 'SELECT sum(v) FROM m GROUP BY time(1h)' '438288,1 438289,2 438290, 438291,4'
+    gives 'SELECT sum(v) FROM m WHERE time < 438294h GROUP BY time(2h)' '438288,3 438290,4 438292,'
+    gives 'SELECT count(n) FROM (SELECT sum(v) AS n FROM /m/ GROUP BY time(1h) fill(0))' m,0,4
+    gives 'SELECT time_weighted_mean(v) FROM m GROUP BY time(4h)' 438288,2.25
+    gives 'SELECT count(*) FROM (SELECT sum(v) FROM m GROUP BY time(1h) fill(0))
+        WHERE time < 438294h' 0,6
+    sed s/2020/2200/ m.csv >m2.csv
+    [ "$(query 'SELECT sum(v) FROM m GROUP BY time(1d)' m.csv m2.csv)" = 438288,7 ]
+    [ "$(query 'SELECT sum(v) FROM m2 GROUP BY time(1d)' m.csv m2.csv)" = 2016144,7 ]
+}
+
+@test "a slow pipe gives the answer of the file" {
+    table 0,a,1,1 0,b,1,2 1,a,1,4 1,b,1,8
+    for format in csv jsonl; do
+        while read -r line; do
+            echo "$line"
+            sleep 0.15
+        done <m.$format | query --input-format $format 'SELECT sum(v) FROM stdin GROUP BY *' - >got
+        [ "$(xargs <got)" = 'a,0,5 b,0,10' ]
+    done
+}
+
+@test "columns that the query does not name are still checked and proposed" {
+    run -0 tsm-query "SELECT v FROM m WHERE shops = 'a'" m.csv
+    [[ $output == *"did you mean 'shop'"* ]]
+    gives "SELECT sum(v) FROM m WHERE shop =~ /a/ AND id > 3" 0,4
+    gives 'SELECT sum(a.v + b.id) FROM (SELECT v FROM m) AS a JOIN (SELECT id FROM m) AS b' 0,29
+    table 0,a,1,1 1,a,x,2
+    run -3 query --types id:float 'SELECT sum(v) FROM m' m.csv
+}
+
+@test "columns that the query does not need take no room" {
+    { echo time,v,text && head -c 30000000 /dev/urandom | base64 -w 1000 |
+        awk '{ print 1700000000 + NR ",1,x" $0 }'; } >m.csv
+    limited() (
+        trap '' XFSZ
+        ulimit -f 64
+        query --memory 48M "$1" m.csv
+    )
+    [ "$(limited 'SELECT sum(v) FROM m')" = 0,40000 ]
+    run -1 limited 'SELECT count(text) FROM m'
+}
+
+@test "the shell says that it cannot group by a field" {
+    echo leak:wcsdup >suppressions # libedit forgets the names that EL_ADDFN gets
+    export LSAN_OPTIONS="suppressions=$PWD/suppressions:print_suppressions=0"
+    printf '%s\n' 'SELECT sum(v) FROM m GROUP BY shop;' exit >typed
+    TSM_HISTORY='' PAGER=cat run -0 timeout 60 script -qec 'tsm-query m.csv' /dev/null <typed
+    [[ $output == *"'shop' was loaded as a field"* ]]
+}
