@@ -8,7 +8,7 @@ unsigned tsm_csv_uses(struct tsm_csv_needs *needs, struct tsm_str name, unsigned
     for (size_t i = 0; needs && i < needs->n; i++) {
         struct tsm_csv_need *c = &needs->columns[i];
         if (tsm_str_eq(c->name, name))
-            return add & ~c->uses ? (c->uses |= add) : c->uses;
+            return add & ~c->uses ? atomic_fetch_or(&c->uses, add) | add : c->uses;
     }
     return 0;
 }
