@@ -23,13 +23,22 @@ bool tsm_csv_doubles(struct tsm_csv_needs *needs, struct tsm_str name, bool is_t
  * The first point stays whole, for the hints at misspelt names. */
 void tsm_csv_prune(struct tsm_csv_needs *needs, struct tsm_points *points)
 {
+    enum { PLACES = 64 };
+    struct tsm_str names[PLACES] = {0}; /* most points share the memory of their names */
+    bool needed[PLACES] = {0};
     for (size_t i = 1; needs && !needs->all && i < points->n; i++) {
         struct tsm_point *p = &points->points[i];
         struct tsm_field *fields = &points->fields[p->first_field];
         uint32_t n = 0;
-        for (uint32_t k = 0; k < p->nfields; k++)
-            if (tsm_csv_uses(needs, fields[k].name, 0))
+        for (uint32_t k = 0; k < p->nfields; k++) {
+            struct tsm_str *name = &names[k % PLACES];
+            if (name->p != fields[k].name.p || name->n != fields[k].name.n) {
+                *name = fields[k].name;
+                needed[k % PLACES] = tsm_csv_uses(needs, *name, 0);
+            }
+            if (needed[k % PLACES])
                 fields[n++] = fields[k];
+        }
         p->nfields = n ? n : p->nfields;
     }
 }
