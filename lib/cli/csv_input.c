@@ -1,6 +1,7 @@
 /* cli/csv_input.c: checks the options for CSV, and asks by SHOW which names exist. */
 #include "cli/csv_input.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -107,7 +108,7 @@ static unsigned check_inputs(const struct tsm_program *p, const struct tsm_load_
     return formats;
 }
 
-static void check_unused(const struct tsm_program *p, const struct tsm_csv_arguments *a, bool jsonl)
+static void check_unused(const struct tsm_program *p, struct tsm_csv_arguments *a, bool jsonl)
 {
     const struct tsm_option *format = p->options;
     while (format->value != &a->format)
@@ -117,8 +118,13 @@ static void check_unused(const struct tsm_program *p, const struct tsm_csv_argum
         if (strncmp(p->options[i].help, "csv:", 4) == 0 && value != &a->separator && *value)
             tsm_usage(p, "option --%s needs --%s csv", p->options[i].name, format->name);
         if (strncmp(p->options[i].help, "csv, jsonl:", 11) == 0 && !jsonl && *value)
-            tsm_usage(p, "option --%s needs --%s csv or jsonl", p->options[i].name, format->name);
+            snprintf(a->unless_json, sizeof a->unless_json, "option --%s needs --%s csv or jsonl",
+                     p->options[i].name, format->name);
     }
+    if (a->rows && !jsonl)
+        snprintf(a->unless_json, sizeof a->unless_json, "option --rows needs JSON");
+    if (a->format && *a->unless_json)
+        tsm_usage(p, "%s", a->unless_json);
 }
 
 void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_arguments *a,
@@ -142,6 +148,10 @@ void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_argumen
     check_encoding(p, a->encoding);
     check_types(p, tsm_str_of(a->types));
     take_cell_options(p, a, o);
+    if (a->rows && formats >> TSM_LOAD_CSV & 1 && !(formats >> TSM_LOAD_JSONL & 1))
+        tsm_usage(p, "option --rows needs JSON");
+    o->rows = tsm_str_of(a->rows);
+    o->unless_json = *a->unless_json ? a->unless_json : NULL;
     o->encoding = a->encoding;
     o->line_end = (char)(!a->line_end ? '\0' : a->line_end[0] == 'c' ? '\r' : '\n');
     o->separator = separator_of(p, a->separator);

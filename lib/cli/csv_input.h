@@ -12,7 +12,8 @@ struct tsm_csv_arguments {
     const char *measurement, *measurement_column, *tags, *duplicates, *fields, *types, *time,
         *time_format, *date_order, *first_year, *time_zone, *time_zone_column, *decimal, *null,
         *separator, *trim, *skip, *columns, *encoding, *line_end, *units, *short_rows, *long_rows,
-        *skip_rows, *negative;
+        *skip_rows, *negative, *rows;
+    char unless_json[100];
     struct tsm_csv_zones *zones; /* owns the rules of time_zone until the program ends */
 };
 
@@ -21,10 +22,13 @@ struct tsm_csv_arguments {
 /* clang-format off */
 #define TSM_OPT_INPUT(a, letter, format_name, precision_name) \
     {letter, format_name, TSM_OPT_CHOICE, "NAME", \
-     "input format (default: csv for *.csv, jsonl for *.jsonl, else line)", \
+     "input format (default: csv for *.csv, jsonl for any JSON, else line)", \
      "line csv jsonl", NULL, &(a)->format}, \
     {0, precision_name, TSM_OPT_CHOICE, "UNIT", "unit of integer timestamps (default ns)", \
      "ns us ms s m h", NULL, &(a)->precision}, \
+    {0, "rows", TSM_OPT_STRING, "PATH", \
+     "jsonl: keys that lead to the rows of a document, e.g. data.items", \
+     NULL, NULL, &(a)->rows}, \
     {0, "measurement", TSM_OPT_STRING, "NAME", \
      "csv, jsonl: measurement of all rows (default: the name of the file)", \
      NULL, NULL, &(a)->measurement}, \

@@ -35,6 +35,10 @@ struct tsm_csv_options {
     char short_rows, long_rows; /* 'k': they are kept; 'r': rejected */
     enum tsm_csv_odd skip_rows; /* lines up to this kind are passed over */
 
+    struct tsm_str rows; /* the path of the rows in a JSON document */
+    /* The error for an input that turns out to be line protocol, if other options exclude that. */
+    const char *unless_json;
+
     /* A name; with measurement_column, that of the column which has it. */
     struct tsm_str measurement;
     bool measurement_column;

@@ -73,8 +73,10 @@ enum tsm_load_format tsm_load_format_of(const struct tsm_load_options *opt, cons
     (void)(cut_suffix(&name, ".gz") || cut_suffix(&name, ".lz4") || cut_suffix(&name, ".zst") ||
            cut_suffix(&name, ".xz") || cut_suffix(&name, ".bz2"));
     bool csv = cut_suffix(&name, ".csv") || cut_suffix(&name, ".tsv");
-    bool json = !csv && !opt->csv && (cut_suffix(&name, ".jsonl") || cut_suffix(&name, ".ndjson"));
-    (void)(csv || json || cut_suffix(&name, ".txt") || (opt->jsonl && cut_suffix(&name, ".json")));
+    bool json = !csv && !opt->csv &&
+                (cut_suffix(&name, ".jsonl") || cut_suffix(&name, ".ndjson") ||
+                 cut_suffix(&name, ".json") || (!opt->jsonl && cut_suffix(&name, ".geojson")));
+    (void)(csv || json || cut_suffix(&name, ".txt"));
     /* What a shell makes of <(command) has no name of its own. */
     *stem = is_stdin(path) || strncmp(path, "/dev/fd/", 8) == 0 || strcmp(path, "/dev/stdin") == 0
                 ? TSM_STR("")
@@ -131,7 +133,7 @@ static void narrow_text(struct tsm_load_reader *r, struct tsm_buf *text, size_t 
 {
     struct tsm_str fresh = tsm_str(text->len > from ? (char *)text->data + from : "",
                                    text->len - from);
-    if (r->text == 0 && !r->wide.open && fresh.n) {
+    if (r->text == 0 && !r->json.opt && !r->wide.open && fresh.n) {
         const char *given = r->opt->csv_options.encoding, *wide = tsm_utf16_of(fresh);
         if (!wide && r->before_header && given && strncasecmp(given, "UTF-16", 6) == 0 &&
             memchr(fresh.p, 0, fresh.n))
@@ -170,6 +172,36 @@ static bool is_patient(const struct tsm_load_reader *r)
     return opt->needs && r->file->format != TSM_LOAD_LINE && !tsm_str_eq(opt->time, TSM_STR("now"));
 }
 
+/* Reads once. *active is false if a pipe was silent for `ms`. */
+static int read_text(struct tsm_load_reader *r, struct tsm_buf *text, size_t max, int ms,
+                     bool *active, bool *eof, struct tsm_err *err)
+{
+    const size_t before = text->len;
+    *active = wait_for_text(r, r->fresh ? 0 : ms);
+    r->fresh = false;
+    int rc = *active ? tsm_input_read(r->input, text, max, eof, err)
+                     : tsm_input_drain(r->input, text, max, err);
+    narrow_text(r, text, before, *eof);
+    *active |= text->len > before;
+    return rc;
+}
+
+/* The same through r->json, until that finds plain JSON lines. */
+static int read_json(struct tsm_load_reader *r, struct tsm_buf *text, size_t max, int ms,
+                     bool *active, bool *eof, struct tsm_err *err)
+{
+    enum { STEP = 64 << 10 };
+    struct tsm_json_input *in = &r->json;
+    *active = true;
+    int read = in->hungry && !in->ended ? read_text(r, &in->text, STEP, ms, active, &in->ended, err)
+                                        : TSM_OK;
+    int rc = tsm_json_input_read(in, text, max, read == TSM_OK ? err : NULL);
+    *eof = in->hungry && in->ended;
+    if (in->hungry && in->plain)
+        tsm_json_input_release(in);
+    return read == TSM_OK ? rc : read;
+}
+
 /* Appends up to max more bytes to the text. When a pipe gives nothing for a while, it returns
  * what has come, which may be nothing. So lines without a timestamp soon get the time of their
  * arrival. */
@@ -185,10 +217,10 @@ static int read_more(struct tsm_load_reader *r, struct tsm_buf *text, size_t max
             break;
         }
         size_t before = text->len;
-        bool waiting = wait_for_text(r, text->len > start ? SILENCE_MS : WAIT_MS);
-        int rc = waiting ? tsm_input_read(r->input, text, max - (text->len - start), eof, err)
-                         : tsm_input_drain(r->input, text, max - (text->len - start), err);
-        narrow_text(r, text, before, *eof);
+        const int ms = text->len > start ? SILENCE_MS : WAIT_MS;
+        bool waiting;
+        int rc = (r->json.opt ? read_json : read_text)(r, text, max - (text->len - start), ms,
+                                                       &waiting, eof, err);
         note_text(r, text, before);
         if (r->layout.cr)
             replace_cr(text, before);
@@ -253,7 +285,9 @@ static int compare_file(struct tsm_load_reader *r, const char *path, struct tsm_
         if (rc != TSM_OK || r->stopped)
             return rc;
     }
-    if (st.size < p->size || r->nhead < head || digest_head(r, known) != p->digest) {
+    /* A document that has grown may have new rows anywhere. */
+    if (st.size < p->size || (r->json.converted && st.size != p->size) || r->nhead < head ||
+        digest_head(r, known) != p->digest) {
         warn_replaced(r);
         *p = (struct tsm_checkpoint_place){0};
     }
@@ -269,7 +303,8 @@ static int pass_over(struct tsm_load_reader *r, uint64_t offset, bool *all, stru
     int rc = TSM_OK;
     drop_text(&r->carry, n);
     *all = true;
-    while (r->wide.open && r->text < offset && rc == TSM_OK && *all && !want_stop(r)) {
+    while ((r->wide.open || r->json.opt) && r->text < offset && rc == TSM_OK && *all &&
+           !want_stop(r)) {
         bool eof;
         rc = read_more(r, &r->carry, r->piece, &eof, err);
         drop_text(&r->carry, r->carry.len - (size_t)(r->text > offset ? r->text - offset : 0));
@@ -447,7 +482,8 @@ static int read_header(struct tsm_load_reader *r, struct tsm_err *err)
     if (read == TSM_OK && !eof && r->carry.len == before)
         return TSM_OK;
     bool complete = eof && !r->stopped;
-    if (!r->opt->csv && !r->opt->jsonl && has_line_protocol(tsm_buf_view(&r->carry))) {
+    if (!r->opt->csv && r->file->format == TSM_LOAD_CSV &&
+        has_line_protocol(tsm_buf_view(&r->carry))) {
         r->before_header = false;
         return go_on(r, err);
     }
@@ -486,6 +522,51 @@ static int read_header(struct tsm_load_reader *r, struct tsm_err *err)
 
 /* ---- files and pieces ------------------------------------------------------------------------ */
 
+/* Reads the first bytes, and sends JSON through r->json. A silent pipe stays unrecognized. */
+static int recognize(struct tsm_load_reader *r, struct tsm_err *err)
+{
+    enum { LOOK = 64 << 10 };
+    const struct tsm_load_options *opt = r->opt;
+    struct tsm_load_file *f = r->file;
+    bool eof;
+    const int read = read_more(r, &r->carry, r->piece < LOOK ? r->piece : LOOK, &eof, err);
+    const struct tsm_str all = tsm_buf_view(&r->carry),
+                         text = all.n ? tsm_str_trim(tsm_csv_after_mark(all)) : all;
+    const struct tsm_str inner = text.n ? tsm_str_trim(tsm_str(text.p + 1, text.n - 1)) : text;
+    const bool opens = text.n && (*text.p == '{' || *text.p == '[');
+    if (read == TSM_OK && !eof && all.n < LOOK && !inner.n && (opens || !text.n))
+        return TSM_OK; /* A fault of reading comes again. */
+    const bool named = f->format == TSM_LOAD_JSONL;
+    const bool like = opens && inner.n && strchr(*text.p == '{' ? "\"" : "{[]", *inner.p);
+    /* A cut line of JSON can pass for line protocol, but no measurement begins like that. */
+    const bool json = opt->jsonl || (named && like) || ((named || like) && !has_line_protocol(all));
+    r->unrecognized = false;
+    r->fresh = true;
+    r->before_header = json;
+    f->format = json ? TSM_LOAD_JSONL : TSM_LOAD_LINE;
+    if (r->stopped && opt->checkpoint)
+        tsm_buf_reset(&r->carry);
+    if (!json && opt->csv_options.unless_json)
+        return read != TSM_OK ? read
+                              : tsm_err_set(err, TSM_EUSAGE, "%s", opt->csv_options.unless_json);
+    if (!json)
+        return TSM_OK;
+    if (!r->csv_database.n && !r->stem.n)
+        return tsm_err_set(err, TSM_EUSAGE, "no database given (option --database)");
+    r->json = (struct tsm_json_input){
+        .opt = &opt->csv_options,
+        .name = f->name,
+        .lines = opt->jsonl || strcasestr(f->name, ".jsonl") || strcasestr(f->name, ".ndjson"),
+        .warn = opt->warn,
+        .ctx = opt->ctx,
+        .text = r->carry,
+        .ended = eof && !r->stopped,
+    };
+    r->carry = (struct tsm_buf){0};
+    r->text = r->nhead = 0;
+    return TSM_OK;
+}
+
 /* Opens the next file. *opened is false when there is none. */
 static int open_next(struct tsm_load_reader *r, bool *opened, struct tsm_err *err)
 {
@@ -516,6 +597,9 @@ static int open_next(struct tsm_load_reader *r, bool *opened, struct tsm_err *er
     if (!r->stem.n && r->opt->pipe_measurement.n)
         r->stem = r->opt->pipe_measurement;
     r->from = (struct tsm_checkpoint_place){0};
+    r->unrecognized = f->format == TSM_LOAD_JSONL ||
+                      (f->format == TSM_LOAD_LINE && r->opt->csv_by_name);
+    r->before_header |= r->unrecognized;
     if (!r->opt->checkpoint)
         return TSM_OK;
     char resolved[PATH_MAX];
@@ -526,7 +610,11 @@ static int open_next(struct tsm_load_reader *r, bool *opened, struct tsm_err *er
     r->before_header &= !r->skip_file;
     if (r->skip_file)
         return TSM_OK;
-    int rc = compare_file(r, path, err);
+    int rc = TSM_OK;
+    while (rc == TSM_OK && r->unrecognized)
+        rc = recognize(r, err);
+    if (rc == TSM_OK)
+        rc = compare_file(r, path, err);
     return rc == TSM_OK && !r->before_header ? go_on(r, err) : rc;
 }
 
@@ -536,6 +624,7 @@ static void close_current(struct tsm_load_reader *r)
     r->input = NULL;
     r->fd = -1;
     r->skipping = false;
+    tsm_json_input_release(&r->json);
     tsm_recoder_release(&r->wide);
     tsm_buf_reset(&r->carry);
 }
@@ -622,7 +711,10 @@ void tsm_load_reader_next(struct tsm_load_reader *r, struct tsm_load_piece *p)
         p->first = true;
     }
     if (!p->end && r->before_header) {
-        p->code = read_header(r, &p->err);
+        if (r->unrecognized)
+            p->code = recognize(r, &p->err);
+        if (p->code == TSM_OK && r->before_header && !r->unrecognized)
+            p->code = read_header(r, &p->err);
         p->end = p->code != TSM_OK;
         p->first = true;
     }
@@ -653,6 +745,7 @@ void tsm_load_reader_release(struct tsm_load_reader *r)
     tsm_csv_repeats_release(&r->samples);
     tsm_csv_repeats_release(&r->run.seen);
     tsm_free(r->run.times);
+    tsm_json_input_release(&r->json);
     tsm_csv_known_release(&r->known);
     tsm_buf_release(&r->carry);
     tsm_arena_release(&r->arena);

@@ -2,6 +2,7 @@
 #ifndef TSM_STORE_LOAD_READER_H
 #define TSM_STORE_LOAD_READER_H
 
+#include "csv/json_input.h"
 #include "format/input.h"
 #include "format/recode.h"
 #include "store/disk/checkpoint.h"
@@ -10,7 +11,7 @@
 /* An input file; it lives as long as the reader. */
 struct tsm_load_file {
     const char *name;
-    enum tsm_load_format format; /* as the options and the name suggest */
+    enum tsm_load_format format; /* as the options, name and content suggest */
     struct tsm_csv *csv;         /* NULL: line protocol; or the writer is done with it */
     struct tsm_str path;         /* absolute; empty without a checkpoint */
     uint64_t lines; /* before the text: the header, and lines that were loaded earlier */
@@ -46,7 +47,10 @@ struct tsm_load_reader {
     size_t nhead;
     /* where an earlier run ended in this file; zero: there was none */
     struct tsm_checkpoint_place from;
-    bool skip_file; /* the same file was in the list before */
+    bool unrecognized;          /* the input may yet turn out to be JSON */
+    bool fresh;                 /* carry has text of a pipe that must not wait for more */
+    struct tsm_json_input json; /* in use if it has options; the text is what it gives */
+    bool skip_file;             /* the same file was in the list before */
     bool stopped;
     atomic_bool quit; /* nobody needs more text */
     uint64_t input_bytes, input_total;
