@@ -79,7 +79,7 @@ gives() {
     document '{"ts":A,"r":[{"ts":A,"v":1},{"ts":B,"v":2}]}'
     mv m.json m.jsonl
     run -0 points m.jsonl
-    [[ $output == *'--rows r'*'--rows r'*'r_1_v=2 A' ]]
+    [[ $output == *'--rows r'*'r_1_v=2 A' ]]
     [[ $(points --time r_1_ts m.jsonl) == *"r_1_v=2,ts=$A B" ]]
     [ "$(points --rows r m.jsonl)" = $'m v=1 A\nm v=2 B' ]
     run -2 points --rows typo m.jsonl

@@ -31,7 +31,7 @@ has() {
     tsm-query -b first -f jsonl 'SELECT * FROM a, b GROUP BY *' | gzip >rows.NDJSON.gz
     tsm-ingest rows.NDJSON.gz
     has a,b "${points[@]}"
-    run -3 tsm-ingest <rows.NDJSON.gz
+    run -3 tsm-ingest -f line <rows.NDJSON.gz
     [[ $output == *'for JSON give -f jsonl'* ]]
 }
 
@@ -153,11 +153,13 @@ has() {
     has m 'm v='{1,2}
 }
 
-@test "an indented document and an array are rejected, and jq converts them" {
+@test "an indented document and an array are rejected among lines, and jq converts them" {
     jq -n '{ts: 1700000000, v: 1}' >a.jsonl
     jq -nc '[{ts: 1700000001, v: 2}]' >b.jsonl
-    run -3 tsm-ingest a.jsonl b.jsonl
-    [[ $output == *'a.jsonl:1:'*'jq -c . '*'b.jsonl:1:'*"jq -c '.[]'"* ]]
+    objects '"v":1'
+    cat a.jsonl b.jsonl >>m.jsonl
+    run -3 tsm-ingest m.jsonl
+    [[ $output == *'m.jsonl:2:'*'jq -c . '*'m.jsonl:6:'*"jq -c '.[]'"* ]]
     { jq -c . a.jsonl && jq -c '.[]' b.jsonl; } | tsm-ingest -f jsonl --measurement m
     has m 'm v='{1,2}
 }
