@@ -79,6 +79,12 @@ static int on_reject(void *ctx, const struct tsm_load_reject *line, struct tsm_e
     return rc;
 }
 
+static void on_warning(void *ctx, const char *message)
+{
+    const struct tsm_text_files *t = ctx;
+    tsm_complain(t->program, "warning: %s", message);
+}
+
 static void on_news(void *ctx, enum tsm_csv_news news, const char *message)
 {
     struct tsm_text_files *t = ctx;
@@ -288,6 +294,7 @@ int tsm_text_files_load(struct tsm_text_files *t, struct tsm_str text,
         .reject = on_reject,
         .fetch = query->nfiles > 1 ? fetch : NULL,
         .csv_news = on_news,
+        .warn = on_warning,
         .statement = on_statement,
         .ctx = t,
     };

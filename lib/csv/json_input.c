@@ -85,7 +85,7 @@ static int convert(struct tsm_json_input *in, struct tsm_buf *out)
         s.place = TSM_JSON_MESSAGE;
     else if (in->ended || unread(in).n > TSM_LINE_MAX)
         s.place = TSM_JSON_ALONE;
-    int rc = tsm_json_reshape(&s, in->root, &in->failure);
+    int rc = in->patient && !s.place ? TSM_EBUSY : tsm_json_reshape(&s, in->root, &in->failure);
     if (rc == TSM_OK && warning.len && !in->warned) {
         warn(in, tsm_buf_cstr(&warning));
         in->warned = true;

@@ -8,7 +8,8 @@
 struct tsm_json_input {
     const struct tsm_csv_options *opt;
     const char *name;
-    bool lines; /* an option or the file's name says that each line is a message */
+    bool lines;   /* an option or the file's name says that each line is a message */
+    bool patient; /* the first document may wait until it is known whether more follow */
     void (*warn)(void *ctx, const char *message); /* may be NULL */
     void *ctx;
 

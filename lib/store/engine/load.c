@@ -325,7 +325,7 @@ static void set_name(struct load *l, struct tsm_buf *at, struct tsm_str name)
     tsm_buf_str(at, name);
     l->moved = true;
     struct tsm_str given = at == &l->rp ? l->opt->rp : l->opt->database;
-    if (!l->opt->warn || !given.n || tsm_str_eq(name, given))
+    if (!l->opt->warn || l->opt->csv_options.needs || !given.n || tsm_str_eq(name, given))
         return;
     name = name.n || at != &l->rp ? name : TSM_STR("(default)");
     char *text = tsm_asprintf("%s names the %s '%.*s' for its points: they go there, not to '%.*s'",

@@ -557,6 +557,7 @@ static int recognize(struct tsm_load_reader *r, struct tsm_err *err)
         .opt = &opt->csv_options,
         .name = f->name,
         .lines = opt->jsonl || strcasestr(f->name, ".jsonl") || strcasestr(f->name, ".ndjson"),
+        .patient = r->regular || is_patient(r),
         .warn = opt->warn,
         .ctx = opt->ctx,
         .text = r->carry,
