@@ -32,7 +32,7 @@ void tsm_csv_prune(struct tsm_csv_needs *needs, struct tsm_points *points)
         uint32_t n = 0;
         for (uint32_t k = 0; k < p->nfields; k++) {
             struct tsm_str *name = &names[k % PLACES];
-            if (name->p != fields[k].name.p || name->n != fields[k].name.n) {
+            if (memcmp(name, &fields[k].name, sizeof *name) != 0) {
                 *name = fields[k].name;
                 needed[k % PLACES] = tsm_csv_uses(needs, *name, 0);
             }
