@@ -140,11 +140,12 @@ def load_json_files(w, rng):
     escaped = name.replace(",", r"\,").replace(" ", r"\ ")
     folder = w.machine.path("hosts")
     folder.mkdir()
-    paths = [folder / "a.jsonl", folder / "b.jsonl"]
+    paths = [folder / "a.jsonl", folder / "b.json"]
     lines = ""
     for path in paths:
         rows = [{"time": key.time + n, "i": rng.randrange(99)} for n in range(2)]
-        path.write_text("\n".join(map(json.dumps, rows)))
+        array = path.suffix == ".json"
+        path.write_text(json.dumps(rows, indent=2) if array else "\n".join(map(json.dumps, rows)))
         lines += "".join(f"{escaped},host={path.stem} i={r['i']}i {r['time']}\n" for r in rows)
     place = "-d", w.site.dir, "-b", key.db, "-p", key.rp, "--measurement", name
     w.machine.run("tsm-ingest", *place, "--precision", "ns", "--file-tag", "host", *paths)
