@@ -123,7 +123,8 @@ static void check_unused(const struct tsm_program *p, struct tsm_csv_arguments *
     }
     if (a->rows && !jsonl)
         snprintf(a->unless_json, sizeof a->unless_json, "option --rows needs JSON");
-    if (a->format && *a->unless_json)
+    /* JSON on a pipe usually has one of these options, so with them the content decides. */
+    if (*a->unless_json && (a->format || !(a->measurement || a->measurement_column || a->rows)))
         tsm_usage(p, "%s", a->unless_json);
 }
 

@@ -11,7 +11,6 @@
 #include "csv/time_sample.h"
 #include "base/banned.h"
 
-#define EACH TSM_JSON_EACH
 #define ALL(s) (int)(s).n, (s).p
 #define ANY TSM_STR("*")
 #define IDENTIFIERS                                                                            \
@@ -96,7 +95,7 @@ static size_t count(node n, size_t most)
 static uint64_t hash_keys(node n)
 {
     uint64_t hash = (uint64_t)is_nested(n);
-    EACH (c, n)
+    TSM_JSON_EACH (c, n)
         hash = 31 * hash + tsm_hash(c.key);
     return hash;
 }
@@ -186,7 +185,7 @@ static bool has_time(const struct walk *w, node n)
 static bool has_name(node n, struct tsm_str name)
 {
     size_t i = 0;
-    EACH (c, n) {
+    TSM_JSON_EACH (c, n) {
         char index[24];
         snprintf(index, sizeof index, "%zu", i++);
         const struct tsm_str key = n.kind == '{' ? c.key : tsm_str_of(index);
@@ -207,7 +206,7 @@ static node header_of(node rows, node parent)
     const node names = get(parent, "columns column_names fields header headers");
     if (names.kind == '[' && count(names, COLUMNS) == count(first, COLUMNS))
         return names;
-    EACH (c, first)
+    TSM_JSON_EACH (c, first)
         if (c.kind != '"' || digits(c.text) || is_time(c.text))
             return (node){0};
     return first;
@@ -224,7 +223,7 @@ static size_t time_cell(const struct walk *w, node rows, node header)
 {
     node row = tsm_json_first(rows), name = tsm_json_first(header);
     size_t i = 0, found = SIZE_MAX;
-    EACH (c, row.text.p == header.text.p ? tsm_json_next(row) : row) {
+    TSM_JSON_EACH (c, row.text.p == header.text.p ? tsm_json_next(row) : row) {
         /* Graphite puts the value first. */
         if ((found == SIZE_MAX || tsm_str_eq(rows.key, TSM_STR("datapoints"))) && !is_nested(c) &&
             (name.kind ? is_time_at(w, name_of(name), c) : i < 2 && is_time(c.text)))
@@ -237,7 +236,7 @@ static size_t time_cell(const struct walk *w, node rows, node header)
 
 static node time_column(const struct walk *w, node n, char kind)
 {
-    EACH (c, n)
+    TSM_JSON_EACH (c, n)
         if (c.kind == kind && is_time_at(w, c.key, tsm_json_first(c)))
             return c;
     return (node){0};
@@ -263,7 +262,7 @@ static bool is_frame(const struct walk *w, node n, bool forced)
         !(is_time(cell.key) || (is_index(cell.key) && (forced || time_column(w, n, '{').kind))))
         return false;
     const uint64_t keys = hash_keys(tsm_json_first(n));
-    EACH (c, n)
+    TSM_JSON_EACH (c, n)
         if (c.kind != '{' || hash_keys(c) != keys)
             return false;
     return true;
@@ -330,7 +329,7 @@ static bool holds_list(node n, size_t rows)
     const size_t most = n.kind == '{' && !digits(first.key) ? WIDE
                         : is_nested(first)                  ? rows
                                                             : rows + 2;
-    EACH (c, n)
+    TSM_JSON_EACH (c, n)
         if (is_nested(c) && holds_list(c, rows))
             return true;
     return count(n, most) == most;
@@ -358,7 +357,7 @@ static void find_tables(struct walk *w, node n, node parent, bool in_row)
         w->several_rows |= rows > 1;
         w->rows += rows;
     }
-    EACH (c, n) {
+    TSM_JSON_EACH (c, n) {
         if (by_column || (shape && seen++ == SAMPLE))
             break;
         if (!is_nested(c))
@@ -478,7 +477,7 @@ static void put_members(struct walk *w, node row)
 static void write_objects(struct walk *w, node rows, struct tsm_str key, bool dated)
 {
     const bool counter = tsm_str_eq(tsm_json_first(rows).key, TSM_STR("0"));
-    EACH (row, rows) {
+    TSM_JSON_EACH (row, rows) {
         key = rows.kind == '{' ? row.key : key;
         if (row.kind == '[' && tsm_json_first(row).kind == '{') {
             write_objects(w, row, key, dated);
@@ -511,12 +510,12 @@ static void write_tuples(struct walk *w, node rows, node parent)
     node index = tsm_json_first(get(parent, "index"));
     const bool dated = !is_nested(index) && is_time(index.text);
     const bool counter = !index.kind || tsm_str_eq(index.text, TSM_STR("0"));
-    EACH (row, rows) {
+    TSM_JSON_EACH (row, rows) {
         node name = tsm_json_first(header);
         size_t i = 0;
         if (row.text.p == header.text.p)
             continue;
-        EACH (c, row) {
+        TSM_JSON_EACH (c, row) {
             char key[32];
             double number;
             /* Prometheus and exchanges quote their numbers. */
@@ -588,7 +587,7 @@ static void write_columns(struct walk *w, node n, bool frame)
 {
     node lead = frame ? tsm_json_first(n) : time_column(w, n, '[');
     w->ncolumns = 0;
-    EACH (c, n) {
+    TSM_JSON_EACH (c, n) {
         lead = !lead.kind && c.kind == '[' ? c : lead;
         if (frame)
             add_column(w, c, c.key);
@@ -598,7 +597,7 @@ static void write_columns(struct walk *w, node n, bool frame)
     const bool dated = is_time(tsm_json_first(lead).key);
     const bool plural = !w->s->opt->time.n &&
                         tsm_csv_has_only(lead.key, "times timestamps dates", "");
-    EACH (row, lead) {
+    TSM_JSON_EACH (row, lead) {
         for (node *c = w->columns; c < w->columns + w->ncolumns; c++) {
             const struct tsm_str name = c->key;
             put(w, plural && name.p == lead.key.p ? tsm_str(name.p, name.n - 1) : name, *c);
@@ -617,7 +616,7 @@ static void write_series(struct walk *w, node series)
                columns = get(series, "columns");
     const bool timed = tsm_str_eq(tsm_json_first(columns).text, TSM_STR("time"));
     w->s->partial |= tsm_str_eq(get(series, "partial").text, TSM_STR("true"));
-    EACH (row, get(series, "values")) {
+    TSM_JSON_EACH (row, get(series, "values")) {
         node cell = tsm_json_first(row), column = tsm_json_first(columns);
         put(w, TSM_STR("name"), name);
         put(w, TSM_STR("tags"), tags);
@@ -634,12 +633,12 @@ static void write_series(struct walk *w, node series)
 
 static void write_answer(struct walk *w, node results)
 {
-    EACH (result, results) {
+    TSM_JSON_EACH (result, results) {
         const node error = get(result, "error");
         if (error.kind == '"')
             REFUSE(w, "the answer has an error: %.*s", TSM_CSV_SHOWN(error.text));
         w->s->partial = tsm_str_eq(get(result, "partial").text, TSM_STR("true"));
-        EACH (series, get(result, "series"))
+        TSM_JSON_EACH (series, get(result, "series"))
             write_series(w, series);
     }
 }
@@ -658,7 +657,7 @@ static void add_labels(struct walk *w, node n, struct tsm_str prefix, bool repea
     }
     const struct tsm_str key = n.key;
     n.key = join(w, prefix, key);
-    EACH (c, n)
+    TSM_JSON_EACH (c, n)
         add_labels(w, c, tsm_str_eq(n.key, TSM_STR("tags")) ? prefix : n.key,
                    repeated || tsm_str_eq(n.key, TSM_STR("tags")));
     if (is_nested(n))
@@ -679,7 +678,7 @@ static void add_labels(struct walk *w, node n, struct tsm_str prefix, bool repea
              !tsm_csv_has_word(prefix, "units") && !memmem(n.text.p, n.text.n, "\\n", 2))
         w->labels[w->nlabels++] = (struct label){n, repeated && (identifies || n.kind == '"')};
     else
-        leave_out(w, prefix.n ? prefix : key);
+        leave_out(w, n.key);
 }
 
 static bool leads_on(const struct path *p, size_t depth, node n)

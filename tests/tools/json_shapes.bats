@@ -112,7 +112,7 @@ gives() {
 }
 
 @test "a large document goes through TMPDIR, and a checkpoint knows it" {
-    echo "{\"time\":[$(seq -s, $A $((A + 99999)))],\"v\":[$(seq -s, 100000)]}" >m.json
+    echo "{\"time\":[$(seq -s, "$A" $((A + 99999)))],\"v\":[$(seq -s, 100000)]}" >m.json
     TMPDIR=missing run -1 tsm-ingest -d data m.json
     tsm-ingest -d data --checkpoint place m.json
     tsm-ingest -d data -b m --precision s <<<"m v=2 $A"
