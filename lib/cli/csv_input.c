@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/stat.h>
 
 #include "base/num.h"
 #include "base/time.h"
@@ -152,6 +153,10 @@ void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_argumen
     if (a->rows && formats >> TSM_LOAD_CSV & 1 && !(formats >> TSM_LOAD_JSONL & 1))
         tsm_usage(p, "option --rows needs JSON");
     o->rows = tsm_str_of(a->rows);
+    /* Nobody should wait at a terminal for this error. */
+    struct stat in;
+    if (*a->unless_json && !load->npaths && fstat(0, &in) == 0 && S_ISCHR(in.st_mode))
+        tsm_usage(p, "%s", a->unless_json);
     o->unless_json = *a->unless_json ? a->unless_json : NULL;
     o->encoding = a->encoding;
     o->line_end = (char)(!a->line_end ? '\0' : a->line_end[0] == 'c' ? '\r' : '\n');
