@@ -144,6 +144,8 @@ static void settle_points(struct tsm_csv *csv, struct tsm_csv_part *part, uint64
     const struct tsm_csv_note *notes = (const struct tsm_csv_note *)(void *)part->notes.data;
     for (size_t i = 0; i < part->points->n; i++) {
         struct tsm_point *p = &part->points->points[i];
+        if (csv->table->counts_time)
+            p->time += (int64_t)(csv->points + i);
         tsm_csv_settle_local_time(csv, p, notes[i].later, line + p->line);
         struct tsm_csv_seen before;
         enum tsm_csv_repeat is = tsm_csv_note_row(&csv->repeats, notes[i].series, p->time,

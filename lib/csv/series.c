@@ -267,6 +267,10 @@ int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
     struct tsm_buf more = {0};
     int rc = TSM_OK;
     t->changed = tsm_arena_calloc(&t->arena, t->ncolumns);
+    if (csv->context.collected && tsm_csv_lacks_time(t) && !csv->opt->duplicates) {
+        t->counts_time = true;
+        return TSM_OK;
+    }
     if (csv->opt->duplicates == TSM_CSV_KEEP_ALL)
         name_number_tag(t);
     t->guessed = !csv->opt->duplicates && (tsm_csv_lacks_time(t) ? !csv->opt->time.n : !given);

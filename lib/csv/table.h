@@ -110,6 +110,7 @@ struct tsm_csv_table {
     uint64_t cleared; /* the last line of the rows that were compared cell by cell */
     bool *changed;    /* for each column: a row that clashes has another label than the sample */
     const char *number_tag; /* for duplicates; NULL: they replace each other */
+    bool counts_time;       /* each row arrives a nanosecond after the last, so it replaces none */
 
     /* For each measurement (and field name) that was met: the kind of each column, or NULL. */
     struct tsm_map groups;

@@ -91,6 +91,16 @@ gives() {
     done
 }
 
+@test "piped rows without times all count, in their order, at any speed" {
+    for pause in 0 0.15; do
+        for line in v 4 4 1; do
+            echo $line
+            sleep $pause
+        done | query --input-format csv 'SELECT sum(v), last(v) FROM stdin' - >got
+        [ "$(<got)" = 0,9,1 ]
+    done
+}
+
 @test "columns that the query does not name are still checked and proposed" {
     run -0 tsm-query "SELECT v FROM m WHERE shops = 'a'" m.csv
     [[ $output == *"did you mean 'shop'"* ]]
