@@ -2,7 +2,7 @@
 #ifndef TSM_CSV_JSON_INPUT_H
 #define TSM_CSV_JSON_INPUT_H
 
-#include "csv/json_shape.h"
+#include "csv/json_document.h"
 
 /* The caller zeroes it and sets the first group of members. */
 struct tsm_json_input {

@@ -145,6 +145,14 @@ static void on_free(void *ctx, void *p)
     tsm_free(p);
 }
 
+yajl_handle tsm_json_parser_new(const yajl_callbacks *callbacks, void *ctx)
+{
+    yajl_alloc_funcs memory = {on_alloc, on_realloc, on_free, NULL};
+    yajl_handle parser = yajl_alloc(callbacks, &memory, ctx);
+    yajl_config(parser, yajl_dont_validate_strings, 1);
+    return parser;
+}
+
 /* ---- parsing ---- */
 
 /* Returns true if the text has \uDX.. at the offset, where X is one of the digits. */
@@ -182,7 +190,6 @@ static int build_tree(struct tree *t, struct tsm_str text)
         .yajl_start_array = on_array,
         .yajl_end_array = on_end,
     };
-    yajl_alloc_funcs memory = {on_alloc, on_realloc, on_free, NULL};
     if (text.n > TSM_LINE_MAX)
         return tsm_err_set(t->err, TSM_EPARSE, "longer than %d bytes; " ONE_OBJECT, TSM_LINE_MAX);
     if (text.p[0] != '{')
@@ -196,9 +203,8 @@ static int build_tree(struct tree *t, struct tsm_str text)
     tsm_buf_room(&t->line->texts, text.n);
     t->length = text.n;
     if (!t->parser) {
-        t->parser = yajl_alloc(&callbacks, &memory, t);
-        /* yajl's own checks would pass overlong UTF-8, and an open string after the object. */
-        yajl_config(t->parser, yajl_dont_validate_strings, 1);
+        t->parser = tsm_json_parser_new(&callbacks, t);
+        /* yajl's own check would pass an open string after the object. */
         yajl_config(t->parser, yajl_allow_trailing_garbage, 1);
         yajl_config(t->parser, yajl_allow_multiple_values, t->outline_only);
     }

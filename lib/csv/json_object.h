@@ -2,6 +2,8 @@
 #ifndef TSM_CSV_JSON_OBJECT_H
 #define TSM_CSV_JSON_OBJECT_H
 
+#include <yajl/yajl_parse.h>
+
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
@@ -59,5 +61,8 @@ const struct tsm_jsonl_member *tsm_jsonl_get(const struct tsm_jsonl_object *o,
                                              enum tsm_jsonl_section section, struct tsm_str name);
 const struct tsm_jsonl_member *tsm_jsonl_find(const struct tsm_jsonl_object *o,
                                               struct tsm_str name);
+
+/* Returns a parser that does not check UTF-8, as yajl's check would pass overlong forms. */
+yajl_handle tsm_json_parser_new(const yajl_callbacks *callbacks, void *ctx);
 
 #endif

@@ -146,32 +146,13 @@ static int on_end(void *tree)
     return 1;
 }
 
-/* yajl does not check its allocations. */
-static void *on_realloc(void *ctx, void *p, size_t size)
-{
-    (void)ctx;
-    return tsm_realloc(p, size);
-}
-
-static void *on_alloc(void *ctx, size_t size)
-{
-    return on_realloc(ctx, NULL, size);
-}
-
-static void on_free(void *ctx, void *p)
-{
-    (void)ctx;
-    tsm_free(p);
-}
-
 struct tsm_json_tree *tsm_json_tree_new(void)
 {
     static const yajl_callbacks callbacks = {on_null,   on_boolean, NULL,      NULL,
                                              on_number, on_string,  on_object, on_key,
                                              on_end,    on_array,   on_end};
     struct tsm_json_tree *t = tsm_calloc(1, sizeof *t);
-    t->parser = yajl_alloc(&callbacks, &(yajl_alloc_funcs){on_alloc, on_realloc, on_free, NULL}, t);
-    yajl_config(t->parser, yajl_dont_validate_strings, 1);
+    t->parser = tsm_json_parser_new(&callbacks, t);
     return t;
 }
 

@@ -1,6 +1,6 @@
-/* csv/json_shape.h: finds the table in a JSON document, and writes its rows as JSON lines. */
-#ifndef TSM_CSV_JSON_SHAPE_H
-#define TSM_CSV_JSON_SHAPE_H
+/* csv/json_document.h: finds the table in a JSON document, and writes its rows as JSON lines. */
+#ifndef TSM_CSV_JSON_DOCUMENT_H
+#define TSM_CSV_JSON_DOCUMENT_H
 
 #include "csv/json_tree.h"
 #include "csv/options.h"
