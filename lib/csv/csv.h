@@ -41,6 +41,7 @@ struct tsm_csv_context {
     struct tsm_str tag;  /* tells the file from the others, if the options have a file_tag */
     int64_t now;         /* for rows without a time */
     bool live;           /* they get tsm_csv_part.now instead */
+    bool document;       /* the JSON lines were made of documents */
     bool collected;      /* a pipe that is read as a file, so its rows arrive at once */
     size_t memory;       /* for finding rows that replace each other */
     /* The text behind the sample, if pread(2) gives it; else size is 0. fd is taken over. */

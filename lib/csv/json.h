@@ -42,6 +42,8 @@ bool tsm_jsonl_is_early(const struct tsm_csv *csv, const struct tsm_csv_scan *s)
 bool tsm_jsonl_is_missing(const struct tsm_csv *csv, struct tsm_str text, enum tsm_type type);
 /* Parses trimmed text as a number or boolean of f->type. */
 bool tsm_jsonl_read_plain(struct tsm_str text, struct tsm_field *f);
+/* Returns true if a number in quotes names something, so that its spelling matters. */
+bool tsm_jsonl_is_code(const struct tsm_jsonl_member *m, double number);
 /* Sorts the tags, and sets the point's key and hash. Returns NULL, or why the point is invalid. */
 const char *tsm_jsonl_make_key(struct tsm_series *series, struct tsm_point *p,
                                const struct tsm_field *fields, struct tsm_arena *arena,

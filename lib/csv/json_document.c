@@ -15,7 +15,7 @@
 /* ---- the first walk ---- */
 
 /* Tables with the same columns or the same last key are series of one table. */
-static void add_path(struct walk *w, uint64_t signature)
+static void add_path(struct walk *w, uint64_t signature, size_t rows)
 {
     const size_t n = w->at.n;
     for (struct path *p = w->paths; p < w->paths + w->npaths; p++) {
@@ -24,8 +24,12 @@ static void add_path(struct walk *w, uint64_t signature)
             continue;
         for (size_t i = 0; i < n; i++)
             p->keys[i] = tsm_str_eq(p->keys[i], w->at.keys[i]) ? p->keys[i] : ANY;
+        p->rows += rows;
+        p->tables++;
         return;
     }
+    w->at.rows = rows;
+    w->at.tables = 1;
     w->at.signature = signature;
     if (w->npaths < PATHS)
         w->paths[w->npaths++] = w->at;
@@ -49,7 +53,7 @@ static void find_tables(struct walk *w, node n, node parent, bool in_row)
                                                           : " | to_entries[]");
     }
     if (shape && (rows > 1 || !in_row)) {
-        add_path(w, shape + hash_keys(by_column ? n : first));
+        add_path(w, shape + hash_keys(by_column ? n : first), rows);
         w->several_rows |= rows > 1;
         w->rows += rows;
     }
@@ -242,11 +246,35 @@ static bool stays_point(struct walk *w, node root)
     return s->place != TSM_JSON_ALONE;
 }
 
+static bool encloses(const struct path *outer, const struct path *inner)
+{
+    bool all = outer->n < inner->n;
+    for (size_t i = 0; i < outer->n && all; i++)
+        all = tsm_str_eq(outer->keys[i], inner->keys[i]);
+    return all;
+}
+
+/* A single row beside a long table describes that table, and so do the rows that enclose it. */
+static void drop_descriptions(struct walk *w)
+{
+    const struct path *end = w->paths + w->npaths, *longest = w->paths;
+    for (const struct path *p = w->paths; p < end; p++)
+        longest = p->rows > longest->rows ? p : longest;
+    if (w->npaths < 2 || w->npaths == PATHS || longest->rows < LONG * longest->tables)
+        return;
+    for (const struct path *p = w->paths; p < end; p++)
+        if (p != longest && p->rows > 1 && !encloses(p, longest))
+            return;
+    w->paths[0] = *longest;
+    w->npaths = 1;
+}
+
 static void write_document(struct walk *w, node root)
 {
     const struct tsm_str rows = w->s->opt->rows;
     tsm_buf_byte(&w->jq, '.');
     find_tables(w, root, (node){0}, false);
+    drop_descriptions(w);
     w->s->point = !rows.n && root.kind == '{' && stays_point(w, root);
     if (w->s->point)
         return;

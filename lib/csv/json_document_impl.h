@@ -33,6 +33,7 @@ struct path {
     struct tsm_str keys[TSM_JSONL_DEPTH + 1];
     size_t n;
     uint64_t signature;
+    size_t rows, tables; /* those that the first walk has seen there */
 };
 
 struct walk {

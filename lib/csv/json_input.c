@@ -45,6 +45,10 @@ static void pass_byte(struct tsm_json_input *in, struct tsm_buf *out)
         return;
     }
     in->at++;
+    if (c == ',' && in->documents && !in->copying) { /* as in an array without its brackets */
+        in->converted = true;
+        return;
+    }
     in->copying = c != '\n' && (in->copying || !c || !strchr(" \t\r\xef\xbb\xbf", c));
     if (!in->converted || in->in_line || in->copying) {
         tsm_buf_byte(out, c);

@@ -33,6 +33,7 @@ struct undo {
 /* The values that one key of one measurement has in the first lines. */
 struct tally {
     unsigned types[TSM_TYPES], quoted; /* numbers in quotes count only in `quoted` */
+    bool codes;                        /* some of those are no amounts */
 };
 
 struct tsm_jsonl {
@@ -341,10 +342,12 @@ static void survey(struct tsm_jsonl *j, struct tsm_str lines)
                     tsm_jsonl_is_missing(j->csv, m->text, TSM_FLOAT))
                     continue;
                 struct tally *tally = find_tally(j, m->name, true);
-                if (m->type == TSM_STRING && tsm_parse_float(tsm_csv_trim(m->text), &number))
+                if (m->type == TSM_STRING && tsm_parse_float(tsm_csv_trim(m->text), &number)) {
                     tally->quoted++;
-                else
+                    tally->codes |= tsm_jsonl_is_code(m, number);
+                } else {
                     tally->types[m->type]++;
+                }
             }
         }
     }
@@ -418,6 +421,10 @@ static int add_field(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, stru
     /* Strings such as "true" fit a field that begins with a boolean. */
     if (m->type != TSM_BOOLEAN || usual_type(tally, f.type) != TSM_STRING)
         f.type = usual_type(tally, f.type);
+    /* Many APIs quote all numbers. Programs that load lines rely on getting strings. */
+    if (j->csv->context.document && !j->from_database && tally && !tally->codes &&
+        tally->quoted > 9 * tally->types[TSM_STRING] && f.type == TSM_STRING)
+        f.type = TSM_FLOAT;
     if (new_string && f.type == TSM_STRING && !(tally && tally->types[TSM_STRING]))
         note_quotes(j, m);
     *step = (struct tsm_jsonl_step){TSM_JSONL_FIELD, name, f.type, given != TSM_NONE, step->tag};
@@ -568,6 +575,13 @@ static int check_overwrite(struct tsm_jsonl *j, const struct tsm_point *p)
         tsm_csv_note_row(seen, column, p->time, 1, before.values,
                          &before); /* the first one stays */
         csv->failed = true;        /* A checkpoint must let all lines load again. */
+        if (f->type == TSM_STRING && tsm_csv_time_form(f->value.s, NULL) >= TSM_CSV_DATE)
+            return REJECT(
+                j,
+                "an earlier line has the same series and time, but another '%.*s': if that "
+                "is the time, name it by --time; else give --tags or --duplicates. Load "
+                "all lines into a new measurement",
+                TSM_CSV_SHOWN(f->name));
         return REJECT(j,
                       "an earlier line has the same series and time, but another '%.*s': load "
                       "all lines into a new measurement, with --tags for the keys that name a "

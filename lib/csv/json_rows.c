@@ -93,15 +93,20 @@ static void put_index(struct walk *w, node index, bool dated, bool counter)
 
 static void put_members(struct walk *w, node row)
 {
-    const bool feature = tsm_str_eq(get(row, "type").text, TSM_STR("Feature"));
-    const node own = feature ? get(row, "properties") : row, first = tsm_json_first(own);
+    /* GeoJSON and portals of open data wrap the columns in an object. */
+    const node fields = get(row, "name measurement").kind ? (node){0} : get(row, "fields");
+    const node own = tsm_str_eq(get(row, "type").text, TSM_STR("Feature")) ? get(row, "properties")
+                     : tsm_json_has_time(w, fields)                        ? fields
+                                                                           : row;
+    const node first = tsm_json_first(own);
+    const bool wrapped = own.text.p != row.text.p;
     /* In the first place, this key would name the measurement. */
     const bool named = tsm_str_eq(first.key, TSM_STR("name"));
     for (node c = named ? tsm_json_next(first) : first; c.kind; c = tsm_json_next(c))
         put(w, c.key, c);
     if (named)
         put(w, first.key, first);
-    for (node c = tsm_json_first(row); feature && c.kind && w->row.len < TSM_LINE_MAX;
+    for (node c = tsm_json_first(row); wrapped && c.kind && w->row.len < TSM_LINE_MAX;
          c = tsm_json_next(c))
         if (c.text.p != own.text.p)
             put_label(&w->row, c);

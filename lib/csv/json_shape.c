@@ -7,7 +7,8 @@
 bool tsm_json_is_time(struct tsm_str s)
 {
     const size_t n = digits(s);
-    if (((n == 8 && s.n == 8) || (n == 4 && s.n == 7 && s.p[4] == '-')) &&
+    if (((n == 8 && s.n == 8) ||
+         (n == 4 && (s.n == 7 || (s.n == 13 && s.p[10] == 'T')) && s.p[4] == '-')) &&
         (tsm_str_starts(s, TSM_STR("19")) || tsm_str_starts(s, TSM_STR("20"))))
         return true;
     return s.n && tsm_csv_resembles_time(s) && (n < 9 || n % 3 == 0 || (n % 3 == 1 && *s.p <= '2'));

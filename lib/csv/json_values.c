@@ -8,6 +8,13 @@
 #include "format/line_fit.h"
 #include "base/banned.h"
 
+/* Returns true for names such as HourDK or HourLocal beside HourUTC. */
+static bool is_local_twin(struct tsm_str name, struct tsm_str utc)
+{
+    return utc.n > 3 && tsm_csv_has_word(tsm_str(utc.p + utc.n - 3, 3), "utc gmt") &&
+           name.n <= utc.n + 2 && tsm_str_starts(name, tsm_str(utc.p, utc.n - 3));
+}
+
 bool tsm_jsonl_is_rival(const struct tsm_csv *csv, const struct tsm_jsonl_member *m,
                         const struct tsm_jsonl_member *chosen)
 {
@@ -16,8 +23,8 @@ bool tsm_jsonl_is_rival(const struct tsm_csv *csv, const struct tsm_jsonl_member
         (c && c->role == TSM_CSV_TIME))
         return false;
     return tsm_str_eq(m->name, TSM_STR("time")) ||
-           (tsm_csv_time_name(chosen->name) != TSM_CSV_NAMES_TIME &&
-            !tsm_csv_has_word(m->name, "monotonic"));
+           (tsm_csv_time_name(chosen->name) != TSM_CSV_NAMES_TIME && !csv->table->intervals &&
+            !is_local_twin(m->name, chosen->name) && !tsm_csv_has_word(m->name, "monotonic"));
 }
 
 bool tsm_jsonl_is_other_time(struct tsm_str name, struct tsm_str text, struct tsm_str chosen,
@@ -50,6 +57,13 @@ bool tsm_jsonl_is_missing(const struct tsm_csv *csv, struct tsm_str text, enum t
     if (type == TSM_STRING)
         return csv->nnulls && tsm_csv_is_null(csv, text) && !tsm_csv_null_bit(csv, text);
     return !text.n || tsm_csv_is_null(csv, text);
+}
+
+bool tsm_jsonl_is_code(const struct tsm_jsonl_member *m, double number)
+{
+    return (m->text.n > 1 && m->text.p[0] == '0' && tsm_csv_is_digit(m->text.p[1])) ||
+           tsm_csv_loses_digits(m->text, number) ||
+           tsm_csv_has_word(m->name, "id code name serial zip phone version firmware fw build");
 }
 
 bool tsm_jsonl_read_plain(struct tsm_str text, struct tsm_field *f)

@@ -81,6 +81,13 @@ bool tsm_csv_scan_blame(struct tsm_csv_scan *s, size_t column, const char *advic
     return false;
 }
 
+/* Returns true for a number that was read as nanoseconds, but is a recent time in a larger unit. */
+static bool lacks_unit(const struct tsm_csv_scan *s)
+{
+    return s->time > 1000000000 && s->time < INT64_C(4100000000000000) &&
+           tsm_csv_time_form(s->time_text, NULL) == TSM_CSV_TIME_NUMBER;
+}
+
 bool tsm_csv_scan_time(struct tsm_csv_scan *s)
 {
     const struct tsm_csv_table *t = s->table;
@@ -113,6 +120,10 @@ bool tsm_csv_scan_time(struct tsm_csv_scan *s)
             ? tsm_csv_time(&t->times, s->time_text, &s->time, &s->later, &cause)
             : tsm_csv_time_in(&t->times, s->time_text, tsm_csv_trim(s->cells[t->zone_column]),
                               &s->time, &s->later, &cause)) {
+        if (t->dates_only && lacks_unit(s)) {
+            fault(s, "a number among dates needs a unit: ", s->time_text);
+            return tsm_csv_scan_blame(s, t->time, "; name it by --precision");
+        }
         if (t->zone_column == TSM_CSV_NO_COLUMN && s->time_text.n <= sizeof s->last_time) {
             s->nlast_time = s->time_text.n;
             memcpy(s->last_time, s->time_text.p, s->nlast_time);

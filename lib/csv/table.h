@@ -93,7 +93,7 @@ struct tsm_csv_table {
     size_t parts[TSM_CSV_TIME_PARTS], nparts; /* columns that continue the text of the time */
     size_t time, zone_column; /* TSM_CSV_NO_COLUMN, as the following: there is none */
     struct tsm_csv_time times;
-    struct tsm_str time_guess; /* without a column: options that would make one the time */
+    struct tsm_str time_guess; /* options that would give the rows their whole time */
     bool times_known;
     bool arrivals; /* a row may have an empty time, and gets that of its arrival */
     size_t measurement_column, tags_column, name_column, value_column;
@@ -110,7 +110,9 @@ struct tsm_csv_table {
     uint64_t cleared; /* the last line of the rows that were compared cell by cell */
     bool *changed;    /* for each column: a row that clashes has another label than the sample */
     const char *number_tag; /* for duplicates; NULL: they replace each other */
-    bool counts_time;       /* each row arrives a nanosecond after the last, so it replaces none */
+    bool intervals;         /* the time is the start of an interval, whose end has a column, too */
+    bool dates_only;  /* the times are dates, and nothing tells the unit of a number among them */
+    bool counts_time; /* each row arrives a nanosecond after the last, so it replaces none */
 
     /* For each measurement (and field name) that was met: the kind of each column, or NULL. */
     struct tsm_map groups;

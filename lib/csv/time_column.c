@@ -132,6 +132,31 @@ bool tsm_csv_is_version(struct tsm_str name, struct tsm_str value, bool varies)
            !(tsm_csv_time_name(name) || tsm_csv_has_word(name, "year month builddate buildtime"));
 }
 
+/* Returns the first column of times with one of the words in its name. */
+static size_t find_bound(const struct tsm_csv_time_sample *s, const char *words)
+{
+    for (size_t i = 0; i < s->t->ncolumns; i++)
+        if (tsm_csv_has_word(s->t->columns[i].name, words) &&
+            tsm_csv_mostly(&s->all[i], s->all[i].resembling) &&
+            (s->nrows == 1 || !tsm_str_eq(s->all[i].first, s->all[i].last)))
+            return i;
+    return TSM_CSV_NO_COLUMN;
+}
+
+/* The row of an interval has the time of its start, as in the answer to a query. */
+static void prefer_start(struct tsm_csv_time_sample *s)
+{
+    struct tsm_csv_table *t = s->t;
+    const size_t start = find_bound(s, "start starts started begin beginning from open debut von");
+    const size_t end = find_bound(s, "end ends ended ending stop to until till close fin bis");
+    if (start == TSM_CSV_NO_COLUMN || end == TSM_CSV_NO_COLUMN || start == end)
+        return;
+    if (s->csv->context.document && s->nrows > 1 &&
+        tsm_csv_time_name(t->columns[t->time].name) != TSM_CSV_NAMES_TIME)
+        t->time = start;
+    t->intervals = t->time == start;
+}
+
 static void choose(struct tsm_csv_time_sample *s)
 {
     struct tsm_csv_table *t = s->t;
@@ -153,6 +178,8 @@ static void choose(struct tsm_csv_time_sample *s)
     if ((best >= CONVINCING && !is_edition(s, found)) || t->times.format ||
         !tsm_csv_choose_by_format(s))
         t->time = found;
+    if (best >= CONVINCING && s->csv->json && t->time == found)
+        prefer_start(s);
     if (best >= CONVINCING)
         prefer_utc(s);
 }
@@ -242,6 +269,7 @@ static int decide_writing(struct tsm_csv_time_sample *s, struct tsm_err *err)
     int rc = tsm_csv_decide_dates(s, times, err);
     if (rc == TSM_OK)
         rc = tsm_csv_decide_zone(s, times, err);
+    t->dates_only = dates && !t->times.unit && !s->csv->opt->nanoseconds && !t->maker;
     t->times.unit = t->times.unit ? t->times.unit : 1;
     s->csv->hour.descending = is_descending(&t->times, times);
     return rc;
@@ -270,6 +298,7 @@ static bool inherit(struct tsm_csv_table *t, const struct tsm_csv_table *before)
     t->nparts = before->nparts;
     t->zone_column = zone;
     t->times = before->times;
+    t->dates_only = before->dates_only;
     return true;
 }
 

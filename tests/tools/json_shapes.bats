@@ -129,3 +129,57 @@ is_stored() {
         tsm-ingest -d data -b db --measurement m
     [ -e seen ]
 }
+
+@test "amounts in quotes are numbers in a document, but codes and lines keep their strings" {
+    gives '[{"ts":A,"v":"1.5","id":"7","n":"1"},{"ts":B,"v":"2","id":"7","n":"01"}]' \
+        'm id="7",n="1",v=1.5 A' 'm id="7",n="01",v=2 B'
+    document '{"ts":A,"v":"1.5"}'
+    [ "$(points m.json)" = 'm v="1.5" A' ]
+}
+
+@test "an interval has the time of its start, and UTC wins over the same local time" {
+    gives '[{"endTime":B,"startTime":A},{"endTime":1700000120,"startTime":B}]' \
+        "m endTime=$B A" 'm endTime=1700000120 B'
+    gives '[{"HourUTC":"2023-11-14T22:13:20","HourDK":"2023-11-14T23:13:20"}]' \
+        'm HourDK="2023-11-14T23:13:20" A'
+    document '[{"startTime":A,"seenAt":B},{"startTime":A,"seenAt":1700000120}]'
+    run -2 points m.json
+    [[ $output == *'may be the time'* ]]
+}
+
+@test "the time of an export does not pass for that of its rows" {
+    gives '[{"at":"2024-01-01","fields":{"ts":A}},{"at":"2024-01-01","fields":{"ts":B}}]' \
+        'm at="2024-01-01" A' 'm at="2024-01-01" B'
+    document '[{"ts":A,"day":"2020-01-01","v":1},{"ts":A,"day":"2020-01-02","v":2}]'
+    run -3 points m.json
+    [[ $output == *"'day': if that is the time, name it by --time"* ]]
+}
+
+@test "a long table wins over the rows that describe it, but not over another table" {
+    rows=$(jq -nc "[range(20) | {ts: ($A + .), v: 1}]")
+    for text in '{"filter":[{"date":A}],"r":'$rows'}' '[{"date":A,"r":'$rows'}]'; do
+        document "$text"
+        [ "$(points m.json | grep -c '^m v=1 ')" = 20 ]
+    done
+    document '{"days":[{"date":A,"x":1},{"date":B,"x":2}],"r":'"$rows"'}'
+    run -2 points m.json
+}
+
+@test "commas between documents, and hours without minutes" {
+    document $'{"ts":A,"v":1},\n{"ts":B,"v":2},'
+    [ "$(points m.json | xargs)" = 'm v=1 A m v=2 B' ]
+    gives '{"data":[{"period":"2023-11-14T22","v":1},{"period":"2023-11-14T23","v":2}]}' \
+        'm v=1 1699999200000000000' 'm v=2 1700002800000000000'
+}
+
+@test "seconds among dates do not land in 1970, as JSON or as CSV" {
+    document '[{"time":B,"v":2},{"time":"2023-11-14 22:13:20","v":1}]'
+    printf '%s\n' time,v "$B,2" '2023-11-14 22:13:20,1' >m.csv
+    for file in m.json m.csv; do
+        run -3 points $file
+        [[ $output == *"name it by --input-precision"* ]]
+        tsm-ingest -d "$file.d" -b d --precision s $file
+        run -0 tsm-query -d "$file.d" -b d -f line 'SELECT v FROM m'
+        [ "${lines[*]}" = "m v=1 ${A}000000000 m v=2 ${B}000000000" ]
+    done
+}

@@ -448,6 +448,7 @@ static int begin_csv(struct tsm_load_reader *r, struct tsm_str text, bool comple
         .stem = r->stem,
         .now = now - now % r->opt->unit,
         .live = !r->regular && (r->layout.json || !is_patient(r)),
+        .document = r->json.converted,
         .collected = !r->regular && is_patient(r),
         .memory = r->opt->memory / 2,
         .rest = rest_of_file(r, tsm_str(text.p, n + rows.n)),
