@@ -30,7 +30,7 @@ void tsm_csv_prune(struct tsm_csv_needs *needs, struct tsm_points *points)
         struct tsm_point *p = &points->points[i];
         struct tsm_field *fields = &points->fields[p->first_field];
         uint32_t n = 0;
-        for (uint32_t k = 0; k < p->nfields; k++) {
+        for (uint32_t k = 0; p->nfields > 1 && k < p->nfields; k++) {
             struct tsm_str *name = &names[k % PLACES];
             if (memcmp(name, &fields[k].name, sizeof *name) != 0) {
                 *name = fields[k].name;

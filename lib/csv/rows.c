@@ -1,6 +1,7 @@
 /* csv/rows.c: rows into points. A point's raw key has its tag columns in order, so that rows of the
  * same series have the same key. */
 #include "base/alloc.h"
+#include "csv/needs.h"
 #include "csv/number.h"
 #include "csv/table.h"
 #include "csv/unit.h"
@@ -18,6 +19,12 @@ struct parsing {
     struct tsm_str last_key; /* of the row before, in the arena; rows often come series by series */
     uint64_t last_hash;
     bool plain_names, plain; /* all of the table; those of the row: it fits a line for sure */
+    struct float_column {
+        const struct tsm_csv_kind *kind;
+        size_t at;
+        bool needed;
+    } floats[64]; /* the fields of a table that suits read_floats() */
+    size_t nfloats;
 };
 
 enum { SHORT = TSM_KEY_MAX / 4 }; /* a key and a name so long fit a line, also with escapes */
@@ -314,6 +321,72 @@ static uint32_t hash_value(const struct tsm_field *f, const struct tsm_csv_colum
     return f->type == TSM_STRING || c->label ? hash : hash & ~(uint32_t)TSM_CSV_LABEL_BITS;
 }
 
+static void note_leading(const struct parsing *p, uint32_t leading, struct tsm_csv_note *note)
+{
+    if (p->t->leading) { /* with the time mixed in, a collision does not recur in each row */
+        const uint64_t time = p->s.time_text.n ? (uint64_t)p->s.time : 0;
+        note->values = (note->values & TSM_CSV_LABEL_BITS) |
+                       ((uint32_t)tsm_csv_mix(time, leading) & TSM_CSV_LEADING_BITS) |
+                       ((uint32_t)tsm_csv_mix(time, note->values) &
+                        ~(TSM_CSV_LEADING_BITS | TSM_CSV_LABEL_BITS));
+    }
+}
+
+/* Decides once for a piece what read_value() would ask of each cell. */
+static size_t plan_floats(struct parsing *p)
+{
+    const struct tsm_csv *csv = p->csv;
+    struct tsm_csv_needs *needs = csv->opt->needs;
+    const bool all = !needs || needs->all || csv->opt->file_tag.n;
+    size_t n = 0;
+    if (!p->plain_names || !p->t->ngroups || csv->nnulls)
+        return 0;
+    for (size_t i = 0; i < p->t->ncolumns; i++) {
+        const struct tsm_csv_kind *k = p->t->group[0].kinds[i];
+        if (!k)
+            continue;
+        if (!k->decided || k->type != TSM_FLOAT || k->point_by != '.' || k->converts ||
+            !k->name.n || k->name.n > SHORT || n == sizeof p->floats / sizeof *p->floats)
+            return 0;
+        p->floats[n++] = (struct float_column){k, i, all || tsm_csv_uses(needs, k->name, 0)};
+    }
+    return n;
+}
+
+/* A quicker read_fields() for a row of short, plain floats; returns 0 for any other. It leaves out
+ * the fields that tsm_csv_prune() would remove, but their values still tell whether rows clash. */
+static size_t read_floats(struct parsing *p, struct tsm_csv_note *note)
+{
+    struct tsm_points *out = p->part->points;
+    struct tsm_field *const first = &out->fields[out->nfields], *f = first;
+    uint32_t values = 0, leading = 0;
+    uint64_t bits = 0;
+    for (const struct float_column *c = p->floats; c < p->floats + p->nfloats; c++) {
+        const struct tsm_str cell = p->s.cells[c->at];
+        if (cell.n == 0)
+            continue;
+        if (cell.n >= 16 || (c->kind->unmarked && tsm_csv_has_mark(cell)) ||
+            !tsm_parse_float(cell, &f->value.f)) {
+            p->nfloats = 0; /* Similar rows may follow, and would be read twice. */
+            return 0;
+        }
+        f->name = c->kind->name;
+        f->type = TSM_FLOAT;
+        const struct tsm_csv_column *column = &p->t->columns[c->at];
+        const uint32_t hash = p->t->guessed ? hash_value(f, column) : 0;
+        bits |= column->bit;
+        values += hash;
+        leading += column->bit & p->t->leading ? hash : 0;
+        f += c->needed;
+    }
+    if (f == first)
+        return 0;
+    note->fields = bits;
+    note->values = values;
+    note_leading(p, leading, note);
+    return (size_t)(f - first);
+}
+
 /* Appends the fields behind those of the batch; *n is their number. */
 static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *kinds, size_t *n,
                                 struct tsm_csv_note *note)
@@ -321,6 +394,8 @@ static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *k
     struct tsm_points *out = p->part->points;
     uint32_t leading = 0;
     TSM_GROW(out->fields, out->nfields + p->t->ncolumns, out->capfields);
+    if (p->nfloats && out->n && p->plain && p->key.len <= SHORT && (*n = read_floats(p, note)))
+        return VALUE;
     for (size_t i = 0; i < p->t->ncolumns; i++) {
         if (!kinds[i])
             continue;
@@ -350,13 +425,7 @@ static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *k
         }
         ++*n;
     }
-    if (p->t->leading) { /* with the time mixed in, a collision does not recur in each row */
-        const uint64_t time = p->s.time_text.n ? (uint64_t)p->s.time : 0;
-        note->values = (note->values & TSM_CSV_LABEL_BITS) |
-                       ((uint32_t)tsm_csv_mix(time, leading) & TSM_CSV_LEADING_BITS) |
-                       ((uint32_t)tsm_csv_mix(time, note->values) &
-                        ~(TSM_CSV_LEADING_BITS | TSM_CSV_LABEL_BITS));
-    }
+    note_leading(p, leading, note);
     return *n ? VALUE : NO_VALUE;
 }
 
@@ -434,6 +503,7 @@ void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part)
     tsm_csv_scan_begin(&p.s, p.t, part->text, &part->points->arena);
     p.s.lines = part->lines;
     p.plain_names = has_plain_names(p.t);
+    p.nfloats = plan_floats(&p);
     for (enum tsm_csv_step step; (step = tsm_csv_scan_next(&p.s)) && step != TSM_CSV_HEADER;) {
         enum reading r = step == TSM_CSV_ROW ? read_row(&p) : WRONG;
         part->outcome.valueless += r == NO_VALUE;

@@ -129,3 +129,22 @@ gives() {
     TSM_HISTORY='' PAGER=cat run -0 timeout 60 script -qec 'tsm-query m.csv' /dev/null <typed
     [[ $output == *"'shop' was loaded as a field"* ]]
 }
+
+@test "floats that the query does not need still clash by value, and reject their rows" {
+    rows() { awk -v n="$1" -v w="$2" 'BEGIN { while (n--) print 1700000000 + n ",1.5," w }'; }
+    { echo time,v,width && rows 100000 2.5; } >base
+    repeated() { # In a pipe, the sample cannot reach these rows.
+        rows 20000 "$1" | cat base - | query --input-format csv 'SELECT count(v) FROM stdin' -
+    }
+    for same in 2.50 25e-1 2.5000000000000000; do
+        repeated $same >got
+        [ "$(<got)" = 0,100000 ]
+    done
+    run ! repeated 2.6
+    [[ $output == *'its answer could be wrong'* ]]
+    printf '%s\n' 1700100000,,1 1700100001,1, 1700100002,1,2.5.1 | cat base - >m.csv
+    run -3 --separate-stderr query 'SELECT count(v) FROM m' m.csv
+    [ "$output" = 0,100001 ]
+    run -3 tsm-query 'SELECT v FROM m WHERE widths > 1' m.csv
+    [[ $output == *"did you mean 'width'"* ]]
+}
