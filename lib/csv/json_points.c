@@ -461,17 +461,25 @@ static int read_member(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bo
 {
     struct tsm_csv *csv = j->csv;
     const struct tsm_csv_column *c = csv->table ? tsm_csv_column(csv->table, m->name) : NULL;
-    if (timed && c && c->role == TSM_CSV_TIME && tsm_jsonl_find(j->object, c->name) == m)
-        return TSM_OK;
+    const bool is_time = timed && c && c->role == TSM_CSV_TIME &&
+                         tsm_jsonl_find(j->object, c->name) == m;
     const bool reserved = tsm_str_eq(m->name, TSM_STR("time"));
+    if (is_time && (reserved || !(tsm_csv_uses(csv->opt->needs, m->name, 0) & TSM_CSV_GROUPS)))
+        return TSM_OK;
     const struct tsm_str name = reserved ? TSM_STR("time_") : m->name;
     const unsigned known = tsm_csv_known_get(csv->context.known, j->series.measurement, name);
     struct rule *rule = find_rule(j, m->name);
-    enum tsm_csv_role role = choose_role(csv->opt, rule, m->section, known, c && c->promoted);
+    enum tsm_csv_role role = is_time
+                                 ? TSM_CSV_IGNORED
+                                 : choose_role(csv->opt, rule, m->section, known, c && c->promoted);
     if (rule)
         rule->used = true;
     const unsigned uses = tsm_csv_uses(csv->opt->needs, name, 0);
-    const bool groups = uses & TSM_CSV_GROUPS && !(rule && rule->role == TSM_CSV_TAG) &&
+    /* A key that was only guessed to be a tag keeps its type for the query, too. */
+    const bool guessed = uses & TSM_CSV_COMPUTES &&
+                         (role == TSM_CSV_TAG || known & TSM_CSV_KNOWN_TAG);
+    const bool groups = (uses & TSM_CSV_GROUPS || guessed) &&
+                        !(rule && rule->role == TSM_CSV_TAG) &&
                         !tsm_jsonl_get(j->object, TSM_JSONL_TAGS, m->name);
     if (role == TSM_CSV_IGNORED && !groups)
         return TSM_OK;

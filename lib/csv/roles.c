@@ -6,6 +6,7 @@
 #include "base/sort.h"
 #include "csv/needs.h"
 #include "csv/series.h"
+#include "csv/time_sample.h"
 #include "format/line_exact.h"
 #include "base/banned.h"
 
@@ -369,17 +370,22 @@ static void remember_tags(const struct assigning *a)
     }
 }
 
-/* Makes tags of the columns that a query groups by, and marks those that are fields as well.
- * Returns true if there is a new tag. */
+/* Makes tags of the columns that a query groups by, and marks the tags that are fields or times as
+ * well. Returns true if there is a new tag. */
 static bool tag_groups(struct tsm_csv_needs *needs, struct tsm_csv_table *t, bool *doubled)
 {
     bool any = false;
     for (size_t i = 0; i < t->ncolumns; i++) {
         struct tsm_csv_column *c = &t->columns[i];
-        if (!(tsm_csv_uses(needs, c->name, 0) & TSM_CSV_GROUPS) || i == t->value_column ||
-            (c->role && c->role != TSM_CSV_FIELD && !c->promoted) || !tsm_csv_fits_key(c->name))
+        const bool tag = tsm_csv_uses(needs, c->name, 0) & (TSM_CSV_GROUPS | TSM_CSV_DOUBLED);
+        const bool time = c->role == TSM_CSV_TIME && !tsm_str_eq(c->name, TSM_STR("time"));
+        if (!c->promoted &&
+            (!tag || i == t->value_column || (c->role && c->role != TSM_CSV_FIELD && !time) ||
+             !tsm_csv_fits_key(c->name)))
             continue;
-        doubled[i] = c->role && tsm_csv_doubles(needs, c->name, c->promoted);
+        doubled[i] = time || (c->role && tsm_csv_doubles(needs, c->name, c->promoted));
+        if (!tag)
+            continue;
         any |= !c->promoted;
         c->role = TSM_CSV_TAG;
         c->constant.n = 0;
@@ -418,6 +424,6 @@ int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct ts
     }
     for (size_t i = 0; i < t->ncolumns; i++)
         if (doubled[i]) /* it stays in t->tags */
-            t->columns[i].role = TSM_CSV_FIELD;
+            t->columns[i].role = tsm_csv_is_time_part(t, i) ? TSM_CSV_TIME : TSM_CSV_FIELD;
     return rc;
 }

@@ -148,3 +148,19 @@ gives() {
     run -3 tsm-query 'SELECT v FROM m WHERE widths > 1' m.csv
     [[ $output == *"did you mean 'width'"* ]]
 }
+
+@test "a column that tells rows apart keeps its type, and one of the time can group" {
+    table 0,a,2,1 0,a,10,2 1,a,2,4 1,a,10,8 2,a,2,16 2,a,10,32
+    gives 'SELECT sum(v) FROM m WHERE id = 10' 0,42
+    gives "SELECT sum(v) FROM m WHERE id = '10'" 0,42
+    gives 'SELECT count(distinct(id)) FROM m' 0,2
+    sed -i s/time/date/ m.csv m.jsonl
+    gives 'SELECT sum(v) FROM m WHERE v < 9 GROUP BY date' \
+        '2020-01-01T00:00:00Z,0,3 2020-01-01T01:00:00Z,0,12'
+    mkdir later
+    for file in m.csv m.jsonl; do
+        sed s/2020/2021/ $file >later/$file
+        [ "$(query 'SELECT sum(v) FROM m WHERE id = 10' $file later/$file)" = 0,84 ]
+        [ "$(query 'SELECT sum(v) FROM m WHERE id > 3 GROUP BY id' $file later/$file)" = 10,0,84 ]
+    done
+}
