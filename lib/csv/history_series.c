@@ -47,7 +47,7 @@ static const struct tsm_csv_column *find_hour(const struct tsm_csv *csv,
                                               struct tsm_csv_period times)
 {
     const struct tsm_csv_table *t = csv->table;
-    if (!t->guessed || t->nparts || csv->json || csv->opt->time.n || times.first != times.last)
+    if (!t->guessed || t->nparts || csv->opt->time.n || times.first != times.last)
         return NULL;
     for (const struct tsm_csv_column *c = t->columns; c < t->columns + t->ncolumns; c++)
         if (c->role == TSM_CSV_FIELD &&

@@ -12,6 +12,12 @@
     "id uuid name symbol ticker station device sensor host hostname serial mac site location " \
     "room node meter city country region metric target base latitude longitude lat lon"
 
+/* Other texts, such as a status, may change between downloads, and as tags would double the rows. */
+#define KINDS                                                                                    \
+    "area category channel code key kind label labels measurement metric parameter source tags " \
+    "type "                                                                                      \
+    "variable"
+
 /* ---- the first walk ---- */
 
 /* Tables with the same columns or the same last key are series of one table. */
@@ -91,9 +97,12 @@ static void add_labels(struct walk *w, node n, struct tsm_str prefix, bool repea
     }
     const struct tsm_str key = n.key;
     n.key = join(w, prefix, key);
+    const size_t before = w->nlabels;
     TSM_JSON_EACH (c, n)
         add_labels(w, c, tsm_str_eq(n.key, TSM_STR("tags")) ? prefix : n.key,
                    repeated || tsm_str_eq(n.key, TSM_STR("tags")));
+    for (size_t i = before; i < w->nlabels && tsm_str_eq(n.key, TSM_STR("tags")); i++)
+        w->labels[i].tag |= !tsm_csv_is_listed(opt->fields, w->labels[i].value.key);
     if (is_nested(n))
         return;
     if (n.kind == '0' && tsm_str_eq(key, TSM_STR("utc_offset_seconds")))
@@ -111,7 +120,8 @@ static void add_labels(struct walk *w, node n, struct tsm_str prefix, bool repea
               ((repeated || w->s->place == TSM_JSON_MESSAGE) && !tsm_json_is_time(n.text))) &&
              n.key.n && n.text.n <= LONGEST_LABEL && !tsm_csv_time_name(n.key) &&
              !tsm_csv_has_word(prefix, "units") && !memmem(n.text.p, n.text.n, "\\n", 2))
-        w->labels[w->nlabels++] = (struct label){n, repeated && (identifies || n.kind == '"')};
+        w->labels[w->nlabels++] = (struct label){
+            n, repeated && (identifies || (n.kind == '"' && tsm_csv_has_word(n.key, KINDS)))};
     else
         tsm_json_leave_out(w, n.key);
 }

@@ -183,3 +183,21 @@ is_stored() {
         [ "${lines[*]}" = "m v=1 ${A}000000000 m v=2 ${B}000000000" ]
     done
 }
+
+@test "a download whose status has changed replaces the earlier one" {
+    for state in preliminary final; do
+        document '[{"area":"FI","status":"'$state'","r":[{"ts":A,"v":1},{"ts":B,"v":2}]}]'
+        tsm-ingest -d data -b d m.json
+    done
+    run -0 tsm-query -d data -b d -f line 'SELECT sum(v) FROM m GROUP BY *'
+    [ "$output" = 'm,area=FI sum=3 0' ]
+}
+
+@test "the file of another hour does not replace the one row of its day" {
+    echo '{"date":"2024-02-23","hour":1,"kwh":1}' >m.json
+    tsm-ingest -d data -b d m.json
+    tsm-ingest -d data -b d m.json
+    echo '{"date":"2024-02-23","hour":2,"kwh":2}' >m.json
+    run -2 tsm-ingest -d data -b d m.json
+    [[ $output == *'--time date,hour'* ]]
+}
