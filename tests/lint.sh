@@ -173,11 +173,11 @@ layers() {
     git grep -nE '^#include "[a-z/]+/[a-z0-9_]+\.h"' -- 'lib/*.c' 'lib/*.h' | awk -F'[:"]' '
         function folder(path) {
             sub("/[^/]*$", "", path)
-            if (path ~ "^(query/exec/|net/http/|cluster/(inventory|recovery|health|cardinality)$)") sub("/[^/]*$", "", path)
+            if (path ~ "^(table/|query/exec/|net/http/|cluster/(inventory|recovery|health|cardinality)$)") sub("/[^/]*$", "", path)
             return path
         }
         BEGIN {
-            n = split("base sys pool raft net/http net/page codec format csv meta influxql " \
+            n = split("base sys pool raft net/http net/page codec format table meta influxql " \
                 "store/memory store/inventory store/disk store/read store/compact " \
                 "store/engine store/inspect backup " \
                 "query/context query/expr query/plan query/exec query/show query/change query " \
@@ -196,7 +196,7 @@ layers() {
 no_circles() {
     local folder source
     [ -d "$BUILD/lib" ] || { echo "nothing is built in $BUILD" && return 1; }
-    for folder in lib/{base,codec,csv,backup,result,net,proxy,cluster,ship,move,cli,query} cmd/*; do
+    for folder in lib/{base,codec,table,backup,result,net,proxy,cluster,ship,move,cli,query} cmd/*; do
         for source in $(git ls-files "$folder/*.c"); do
             nm "$BUILD/${source%.c}.o" | awk -v file="$source" 'NF > 1 {print file, $(NF - 1), $NF}'
         done | awk '

@@ -2,8 +2,8 @@
 #ifndef TSM_CMD_QUERY_COLUMNS_H
 #define TSM_CMD_QUERY_COLUMNS_H
 
-#include "csv/needs.h"
 #include "influxql/ast.h"
+#include "table/needs.h"
 
 /* Adds to `needs`, which then borrows names from the statements. The caller frees its columns. */
 void tsm_columns_of(const struct tsm_statement *statements, size_t n, struct tsm_csv_needs *needs);

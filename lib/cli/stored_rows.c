@@ -4,8 +4,8 @@
 #include <inttypes.h>
 
 #include "base/alloc.h"
-#include "csv/table.h"
 #include "influxql/ast.h"
+#include "table/table.h"
 #include "base/banned.h"
 
 static void take_row(void *ctx, const struct tsm_series_head *head, const struct tsm_cells *columns,

@@ -4,7 +4,7 @@
 
 #include "cli/asker.h"
 #include "cli/options.h"
-#include "csv/known.h"
+#include "table/columns/known.h"
 
 /* Queries the database for the requested measurement and time range, and appends the result to
  * `rows`. Returns TSM_ENOTFOUND if the database or retention policy does not exist. */

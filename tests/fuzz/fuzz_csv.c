@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "csv/csv.h"
 #include "format/recode.h"
+#include "table/reader.h"
 
 struct outcome {
     struct tsm_buf points;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "csv/json_input.h"
+#include "table/json/input.h"
 
 static struct tsm_buf convert(uint8_t choice, struct tsm_str text, size_t piece)
 {

@@ -8,7 +8,7 @@
 
 #include "base/time.h"
 #include "base/utf8.h"
-#include "csv/csv.h"
+#include "table/reader.h"
 
 static void require(bool ok, const char *what)
 {

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/json_jobs.bats: JSON lines give the same points and messages with any number of jobs,
-# and whether or not they follow the plan of an earlier line (lib/csv/json_plan.h).
+# and whether or not they follow the plan of an earlier line (lib/table/json/plan.h).
 bats_require_minimum_version 1.5.0
 load ../lib/testbed
 

@@ -8,10 +8,10 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
-#include "csv/csv.h"
-#include "csv/number.h"
-#include "csv/repeats.h"
 #include "format/recode.h"
+#include "table/columns/number.h"
+#include "table/reader.h"
+#include "table/series/repeats.h"
 
 static void note_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
 {

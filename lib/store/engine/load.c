@@ -15,10 +15,10 @@
 #include "base/parallel.h"
 #include "base/sort.h"
 #include "base/time.h"
-#include "csv/needs.h"
 #include "format/import_line.h"
 #include "format/string_limit.h"
 #include "store/engine/load_reader.h"
+#include "table/needs.h"
 #include "base/banned.h"
 
 enum {

@@ -7,9 +7,9 @@
 
 #include <stdatomic.h>
 
-#include "csv/csv.h"
 #include "store/disk/checkpoint.h"
 #include "store/engine/engine.h"
+#include "table/reader.h"
 
 struct tsm_load_reject {
     const char *file;

@@ -2,11 +2,11 @@
 #ifndef TSM_STORE_LOAD_READER_H
 #define TSM_STORE_LOAD_READER_H
 
-#include "csv/json_input.h"
 #include "format/input.h"
 #include "format/recode.h"
 #include "store/disk/checkpoint.h"
 #include "store/engine/load.h"
+#include "table/json/input.h"
 
 /* An input file; it lives as long as the reader. */
 struct tsm_load_file {

@@ -1,0 +1,274 @@
+/* table/csv/record.c: every byte is looked at a bounded number of times, whatever the quotes are. */
+#include "table/csv/record.h"
+
+#include "format/line.h"
+#include "format/scan_bytes.h"
+#include "table/time/time.h"
+#include "base/banned.h"
+
+static const char empty_text[] = "";
+
+static inline const char *find_quote_or_newline(const char *p, const char *end)
+{
+    return tsm_find_any(p, end, '"', '\n', '\n', '\n', '\n');
+}
+
+static const char *line_end(const char *p, const char *end)
+{
+    const char *newline = memchr(p, '\n', (size_t)(end - p));
+    return newline ? newline : end;
+}
+
+static const char *skip_spaces(const char *p, const char *end, char separator)
+{
+    while (p < end && *p == ' ' && separator != ' ')
+        p++;
+    return p;
+}
+
+static bool begins_cell(const char *start, const char *p, char separator)
+{
+    while (p > start && p[-1] == ' ' && separator != ' ')
+        p--;
+    return p == start || p[-1] == separator;
+}
+
+static bool ends_cell(const char *p, const char *end, char separator)
+{
+    p = skip_spaces(p, end, separator);
+    if (p < end && *p == '\r')
+        return p + 1 == end || p[1] == '\n';
+    return p == end || *p == separator || *p == '\n';
+}
+
+/* Whether the line at p has the cells of a row, and no quote. */
+static bool is_row(const struct tsm_csv_shape *shape, const char *p, const char *end)
+{
+    if (!shape->width)
+        return false;
+    const char *newline = find_quote_or_newline(p, end);
+    bool timed = false;
+    if (newline == end || *newline != '\n')
+        return false;
+    end = newline;
+    for (size_t n = 0; n < shape->width; n++) {
+        const char *stop = memchr(p, shape->separator, (size_t)(end - p));
+        const char *last = stop ? stop : end - (end > p && end[-1] == '\r');
+        if (n == shape->time)
+            timed = tsm_csv_resembles_time(tsm_str(p, (size_t)(last - p)));
+        if (!stop)
+            return timed && n + 1 == shape->width;
+        p = stop + 1;
+    }
+    return false;
+}
+
+enum quoting { CLOSED, STRAY, OPEN /* more text may close it */ };
+
+/* Follows the quoted cell whose text begins at *p. If it is closed, moves *p behind it, and counts
+ * its newlines. */
+static enum quoting follow_quotes(const struct tsm_csv_shape *shape, const char **p,
+                                  const char *end, uint32_t *lines)
+{
+    uint32_t n = 0;
+    for (const char *at = *p;; at++) {
+        at = find_quote_or_newline(at, end);
+        if (at == end)
+            return OPEN;
+        if (*at == '\n') {
+            n++;
+            if (at - *p > TSM_LINE_MAX || is_row(shape, at + 1, end))
+                return STRAY;
+        } else if (at + 1 < end && at[1] == '"') {
+            at++;
+        } else if (ends_cell(at + 1, end, shape->separator)) {
+            *p = at + 1;
+            *lines += n;
+            return CLOSED;
+        } else {
+            return STRAY;
+        }
+    }
+}
+
+/* The newline that ends the record at start, or end. */
+static const char *record_end(const struct tsm_csv_shape *shape, const char *start, const char *end,
+                              uint32_t *lines, bool *open)
+{
+    *lines = 1;
+    *open = false;
+    for (const char *p = start;;) {
+        p = find_quote_or_newline(p, end);
+        if (p == end || *p == '\n')
+            return p;
+        if (!begins_cell(start, p++, shape->separator))
+            continue;
+        enum quoting quoting = follow_quotes(shape, &p, end, lines);
+        if (quoting != CLOSED) {
+            *open = quoting == OPEN;
+            return line_end(p, end);
+        }
+    }
+}
+
+struct tsm_str tsm_csv_take_record(const struct tsm_csv_shape *shape, struct tsm_str *text,
+                                   uint32_t *lines)
+{
+    bool open;
+    const char *p = text->p, *end = p + text->n, *stop = find_quote_or_newline(p, end);
+    *lines = 1;
+    if (stop < end && *stop == '"')
+        stop = record_end(shape, p, end, lines, &open);
+    const char *next = stop < end ? stop + 1 : end;
+    *text = tsm_str(next, (size_t)(end - next));
+    return tsm_str(p, (size_t)(stop - p) - (stop > p && stop[-1] == '\r'));
+}
+
+size_t tsm_csv_records(const struct tsm_csv_shape *shape, struct tsm_str text)
+{
+    const char *last = text.n ? memrchr(text.p, '\n', text.n) : NULL, *p = text.p;
+    if (!last)
+        return 0;
+    const char *end = last + 1;
+    if (!memchr(p, '"', (size_t)(end - p)))
+        return (size_t)(end - text.p);
+    while (p < end) {
+        bool open;
+        uint32_t lines;
+        const char *newline = record_end(shape, p, end, &lines, &open);
+        if (open)
+            break;
+        p = newline + 1;
+    }
+    return (size_t)(p - text.p);
+}
+
+/* ---- cells ----------------------------------------------------------------------------------- */
+
+/* p is behind the opening quote. Returns what is after the cell, or NULL when quotes are wrong. */
+__attribute__((always_inline)) static inline const char *quoted_cell(const char *p, const char *end,
+                                                                     char separator,
+                                                                     struct tsm_arena *a,
+                                                                     struct tsm_str *cell)
+{
+    const char *start = p;
+    bool doubled = false;
+    for (;; p += 2) {
+        p = memchr(p, '"', (size_t)(end - p));
+        if (!p)
+            return NULL;
+        if (p + 1 == end || p[1] != '"')
+            break;
+        doubled = true;
+    }
+    *cell = tsm_str(p > start ? start : empty_text, (size_t)(p - start));
+    if (doubled) {
+        char *w = tsm_arena_bytes(a, cell->n), *from = w;
+        for (const char *r = start; r < p; r++) {
+            *w++ = *r;
+            r += *r == '"';
+        }
+        *cell = tsm_str(from, (size_t)(w - from));
+    }
+    p = skip_spaces(p + 1, end, separator);
+    return p == end || *p == separator ? p : NULL;
+}
+
+static const char *skip_blanks(const char *p, const char *end)
+{
+    while (p < end && (*p == ' ' || *p == '\t'))
+        p++;
+    return p;
+}
+
+static size_t split_at_blanks(struct tsm_str record, struct tsm_arena *a, struct tsm_str *cells,
+                              size_t max)
+{
+    const char *p = record.p, *end = p + record.n;
+    size_t n = 0;
+    cells[0] = tsm_str(p, 0);
+    for (; (p = skip_blanks(p, end)) < end; n++) {
+        const char *stop = tsm_find_any(p, end, ' ', '\t', ' ', ' ', ' ');
+        if (n == max)
+            return max + 1;
+        cells[n] = tsm_str(p, (size_t)(stop - p));
+        p = *p == '"' ? quoted_cell(p + 1, end, ' ', a, &cells[n]) : stop;
+        if (!p)
+            return 0;
+    }
+    return n ? n : 1;
+}
+
+/* The usual record: it has no quote, and at most max cells. Returns 0 for any other. */
+static size_t split_plain(struct tsm_str record, char separator, struct tsm_str *cells, size_t max)
+{
+    size_t n = 0, start = 0;
+    if (record.n < 16 || max == 0)
+        return 0;
+    for (size_t at = 0; at < record.n; at += 16) {
+        size_t from = at + 16 <= record.n ? at : record.n - 16; /* the last two may overlap */
+        if (tsm_bits_of_byte(record.p + from, '"'))
+            return 0;
+        for (unsigned bits = tsm_bits_of_byte(record.p + from, separator) >> (at - from); bits;
+             bits &= bits - 1) {
+            size_t stop = at + (size_t)__builtin_ctz(bits);
+            cells[n++] = tsm_str(record.p + start, stop - start);
+            start = stop + 1;
+            if (n == max)
+                return 0;
+        }
+    }
+    cells[n] = tsm_str(record.p + start, record.n - start);
+    return n + 1;
+}
+
+size_t tsm_csv_split(struct tsm_str record, char separator, bool trim, struct tsm_arena *a,
+                     struct tsm_str *cells, size_t max)
+{
+    if (separator == TSM_CSV_BLANKS)
+        return split_at_blanks(record, a, cells, max);
+    size_t plain = trim ? 0 : split_plain(record, separator, cells, max);
+    if (plain)
+        return plain;
+    const char *p = record.p, *end = p + record.n;
+    for (size_t n = 0;; p++) {
+        struct tsm_str cell;
+        const char *first = skip_spaces(p, end, separator);
+        if (first < end && *first == '"') {
+            p = quoted_cell(first + 1, end, separator, a, &cell);
+            if (!p)
+                return 0;
+        } else {
+            const char *start = p;
+            p = tsm_find_any(first, end, separator, separator, separator, separator, separator);
+            cell = tsm_str(start, (size_t)(p - start));
+            cell = trim ? tsm_csv_trim(cell) : cell;
+        }
+        if (n < max)
+            cells[n++] = cell;
+        else if (tsm_csv_trim(cell).n)
+            return max + 1;
+        if (p == end)
+            return n;
+    }
+}
+
+struct tsm_str *tsm_csv_split_all(const struct tsm_csv_shape *shape, struct tsm_str record,
+                                  bool trim, struct tsm_arena *a, size_t *n)
+{
+    const bool blanks = shape->separator == TSM_CSV_BLANKS;
+    size_t most = blanks ? record.n / 2 + 1 : 1;
+    if (blanks && tsm_str_starts(record, TSM_STR("# "))) /* a header as a comment */
+        record = tsm_str(record.p + 1, record.n - 1);
+    for (size_t i = 0; i < record.n; i++)
+        most += record.p[i] == shape->separator;
+    most = shape->most && most > shape->most ? shape->most : most;
+    struct tsm_str *cells = tsm_arena_alloc(a, most * sizeof *cells);
+    *n = tsm_csv_split(record, shape->separator, trim, a, cells, most);
+    return *n > most ? NULL : cells;
+}
+
+bool tsm_csv_is_empty_text(struct tsm_str cell)
+{
+    return cell.p == empty_text;
+}

@@ -1,0 +1,329 @@
+/* table/json/document.c: one walk of a document lists the paths of its tables. If there is just
+ * one, a second walk writes the rows there. Paths consist of keys; arrays on the way are not
+ * named. */
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "table/json/document_impl.h"
+#include "base/banned.h"
+
+#define ANY TSM_STR("*")
+#define IDENTIFIERS                                                                            \
+    "id uuid name symbol ticker station device sensor host hostname serial mac site location " \
+    "room node meter city country region metric target base latitude longitude lat lon"
+
+/* Other texts, such as a status, may change between downloads, and as tags would double the rows. */
+#define KINDS                                                                                    \
+    "area category channel code key kind label labels measurement metric parameter source tags " \
+    "type "                                                                                      \
+    "variable"
+
+/* ---- the first walk ---- */
+
+/* Tables with the same columns or the same last key are series of one table. */
+static void add_path(struct walk *w, uint64_t signature, size_t rows)
+{
+    const size_t n = w->at.n;
+    for (struct path *p = w->paths; p < w->paths + w->npaths; p++) {
+        if (p->n != n ||
+            (n && p->signature != signature && !tsm_str_eq(p->keys[n - 1], w->at.keys[n - 1])))
+            continue;
+        for (size_t i = 0; i < n; i++)
+            p->keys[i] = tsm_str_eq(p->keys[i], w->at.keys[i]) ? p->keys[i] : ANY;
+        p->rows += rows;
+        p->tables++;
+        return;
+    }
+    w->at.rows = rows;
+    w->at.tables = 1;
+    w->at.signature = signature;
+    if (w->npaths < PATHS)
+        w->paths[w->npaths++] = w->at;
+}
+
+static void find_tables(struct walk *w, node n, node parent, bool in_row)
+{
+    const enum shape shape = tsm_json_shape_of(w, n, parent, false);
+    const node first = tsm_json_first(n);
+    const bool by_column = shape == ARRAYS || shape == FRAME;
+    const node list = shape == ARRAYS ? tsm_json_time_column(w, n, '[') : n;
+    const size_t rows = count(shape == FRAME ? first : list, SIZE_MAX), before = w->rows;
+    const size_t size = rows * (n.kind == '[' || shape ? LONG : 1), length = w->jq.len;
+    size_t seen = 0;
+    if (size > w->largest) {
+        w->largest = size;
+        w->advice.len = 0;
+        tsm_buf_printf(&w->advice, "%.200s%s", tsm_buf_cstr(&w->jq),
+                       n.kind == '[' && first.kind == '{' ? "[]?"
+                       : shape                            ? ""
+                                                          : " | to_entries[]");
+    }
+    if (shape && (rows > 1 || !in_row)) {
+        add_path(w, shape + hash_keys(by_column ? n : first), rows);
+        w->several_rows |= rows > 1;
+        w->rows += rows;
+    }
+    TSM_JSON_EACH (c, n) {
+        if (by_column || (shape && seen++ == SAMPLE))
+            break;
+        if (!is_nested(c))
+            continue;
+        if (n.kind == '{')
+            w->at.keys[w->at.n++] = c.key;
+        if (n.kind == '{' && !memchr(c.key.p, '\'', c.key.n))
+            tsm_buf_printf(&w->jq, "[\"%.*s\"]?", ALL(c.key));
+        else
+            tsm_buf_puts(&w->jq, "[]?");
+        find_tables(w, c, n, in_row || shape);
+        w->at.n -= n.kind == '{';
+        w->jq.len = length;
+    }
+    if (!in_row && w->rows == before && n.kind == '[' && is_nested(first) && rows > w->untimed &&
+        !tsm_csv_has_word(n.key, "columns fields links coordinates"))
+        w->untimed = rows;
+}
+
+/* ---- the second walk ---- */
+
+/* Notes the values at and below n for the rows. `repeated`: they describe one series of a list. */
+static void add_labels(struct walk *w, node n, struct tsm_str prefix, bool repeated)
+{
+    const struct tsm_csv_options *opt = w->s->opt;
+    if (n.kind == 'n' || !n.text.n)
+        return;
+    if (w->nlabels == LABELS || count(n, LABELS) == LABELS || (n.kind == '[' && count(n, 2) == 2)) {
+        tsm_json_leave_out(w, n.key);
+        return;
+    }
+    const struct tsm_str key = n.key;
+    n.key = join(w, prefix, key);
+    const size_t before = w->nlabels;
+    TSM_JSON_EACH (c, n)
+        add_labels(w, c, tsm_str_eq(n.key, TSM_STR("tags")) ? prefix : n.key,
+                   repeated || tsm_str_eq(n.key, TSM_STR("tags")));
+    for (size_t i = before; i < w->nlabels && tsm_str_eq(n.key, TSM_STR("tags")); i++)
+        w->labels[i].tag |= !tsm_csv_is_listed(opt->fields, w->labels[i].value.key);
+    if (is_nested(n))
+        return;
+    if (n.kind == '0' && tsm_str_eq(key, TSM_STR("utc_offset_seconds")))
+        w->offset = n;
+    if (n.kind == '"' && tsm_csv_has_word(key, "timezone zone tz") &&
+        memchr(n.text.p, '/', n.text.n))
+        w->zone = n;
+    const bool identifies = tsm_csv_has_word(key, IDENTIFIERS) ||
+                            (key.n > 2 && memcmp(key.p + key.n - 2, "Id", 2) == 0);
+    if (tsm_csv_is_listed(opt->tags, n.key) || tsm_csv_is_listed(opt->fields, n.key) ||
+        tsm_csv_is_listed(opt->types, n.key) || tsm_csv_is_listed(opt->time, n.key) ||
+        (opt->measurement_column && tsm_str_eq(opt->measurement, n.key)))
+        w->labels[w->nlabels++] = (struct label){n, false};
+    else if ((identifies ||
+              ((repeated || w->s->place == TSM_JSON_MESSAGE) && !tsm_json_is_time(n.text))) &&
+             n.key.n && n.text.n <= LONGEST_LABEL && !tsm_csv_time_name(n.key) &&
+             !tsm_csv_has_word(prefix, "units") && !memmem(n.text.p, n.text.n, "\\n", 2))
+        w->labels[w->nlabels++] = (struct label){
+            n, repeated && (identifies || (n.kind == '"' && tsm_csv_has_word(n.key, KINDS)))};
+    else
+        tsm_json_leave_out(w, n.key);
+}
+
+static bool leads_on(const struct path *p, size_t depth, node n)
+{
+    return depth < p->n && is_nested(n) &&
+           (tsm_str_eq(p->keys[depth], ANY) || tsm_str_eq(p->keys[depth], n.key));
+}
+
+static void write_tables(struct walk *w, node n, node parent, size_t depth, bool repeated)
+{
+    const struct path *p = w->paths;
+    const size_t outer = w->nlabels;
+    const node offset = w->offset, zone = w->zone;
+    struct tsm_arena arena = {0}, *outer_arena = w->arena;
+    const bool here = depth == p->n,
+               any = !here && n.kind == '{' && tsm_str_eq(p->keys[depth], ANY);
+    enum shape shape = here ? tsm_json_shape_of(w, n, parent, false) : NONE;
+    /* Rows without times go on to the reader of lines, which has advice for them. */
+    if (here && !shape &&
+        (n.kind == '[' ? tsm_json_shape_of(w, tsm_json_first(n), n, false) == NONE
+                       : w->s->opt->rows.n && parent.kind != '['))
+        shape = tsm_json_shape_of(w, n, parent, true);
+    w->arena = &arena;
+    for (node c = tsm_json_first(n); n.kind == '{' && (!shape || shape == ARRAYS) && c.kind;
+         c = tsm_json_next(c))
+        if (here && !shape)
+            tsm_json_leave_out(w, c.key);
+        else if (!leads_on(p, depth, c) &&
+                 !(shape &&
+                   tsm_json_count_columns(c, count(tsm_json_time_column(w, n, '['), SIZE_MAX))) &&
+                 !(c.kind == '[' && (shape || tsm_csv_has_word(c.key, "columns column index"))))
+            add_labels(w, c, TSM_STR(""), repeated);
+    if (shape == OBJECTS || shape == KEYED)
+        tsm_json_write_objects(w, n, TSM_STR(""),
+                               tsm_json_is_time(tsm_json_first(n).key) ||
+                                   (tsm_json_is_year(tsm_json_first(n).key) &&
+                                    !tsm_json_has_time(w, tsm_json_first(n))));
+    else if (shape == TUPLES)
+        tsm_json_write_tuples(w, n, parent);
+    else if (shape)
+        tsm_json_write_columns(w, n, shape == FRAME);
+    w->tables += shape || (here && !n.text.n);
+    const size_t labels = w->nlabels - (any && w->nlabels == LABELS);
+    for (node c = tsm_json_first(n); !shape && c.kind && !w->rc; c = tsm_json_next(c)) {
+        w->nlabels = labels;
+        if (any)
+            w->labels[w->nlabels++] = (struct label){
+                {.kind = '"', .key = TSM_STR("key"), .text = c.key}, true};
+        if (n.kind == '[' ? is_nested(c) : leads_on(p, depth, c))
+            write_tables(w, c, n, depth + (n.kind == '{'), repeated || any || n.kind == '[');
+        else if (n.kind == '[')
+            tsm_json_leave_out(w, n.key);
+    }
+    tsm_arena_release(&arena);
+    w->arena = outer_arena;
+    w->nlabels = outer;
+    w->offset = offset;
+    w->zone = zone;
+}
+
+/* ---- the document ---- */
+
+static void parse_path(struct path *p, struct tsm_str text)
+{
+    for (p->n = 0; text.n && p->n < TSM_JSONL_DEPTH;) {
+        const bool quoted = *text.p == '"';
+        text = tsm_str(text.p + quoted, text.n - quoted);
+        struct tsm_str key = tsm_csv_take_until(&text, quoted ? '"' : '.');
+        while (!quoted && key.n >= 2 && memcmp(key.p + key.n - 2, "[]", 2) == 0)
+            key.n -= 2;
+        if (key.n || quoted)
+            p->keys[p->n++] = key;
+    }
+}
+
+/* Returns " --rows A or --rows B". */
+static const char *rows_options(struct walk *w)
+{
+    w->row.len = 0;
+    for (const struct path *p = w->paths; p < w->paths + w->npaths; p++) {
+        w->jq.len = 0;
+        for (size_t i = 0; i < p->n; i++) {
+            const char *quote = !p->keys[i].n || memchr(p->keys[i].p, '.', p->keys[i].n) ? "\""
+                                                                                         : "";
+            tsm_buf_printf(&w->jq, "%s%s%.*s%s", i ? "." : "", quote, ALL(p->keys[i]), quote);
+        }
+        tsm_buf_puts(&w->row, w->row.len ? " or" : "");
+        tsm_csv_add_option(&w->row, "rows", p->n ? tsm_buf_view(&w->jq) : TSM_STR("."));
+    }
+    return tsm_buf_cstr(&w->row);
+}
+
+/* Returns true if the reader of lines would give a value below n this name. */
+static bool has_name(node n, struct tsm_str name)
+{
+    size_t i = 0;
+    TSM_JSON_EACH (c, n) {
+        char index[24];
+        snprintf(index, sizeof index, "%zu", i++);
+        const struct tsm_str key = n.kind == '{' ? c.key : tsm_str_of(index);
+        if (tsm_str_starts(name, key) &&
+            (name.n == key.n ? !is_nested(c)
+                             : has_name(c, tsm_str(name.p + key.n + 1, name.n - key.n - 1))))
+            return true;
+    }
+    return false;
+}
+
+static bool stays_point(struct walk *w, node root)
+{
+    struct tsm_json_shape *s = w->s;
+    const bool batch = count(root, 2) == 1 &&
+                       get(tsm_json_first(get(root, "metrics")), "fields").kind;
+    const bool now = tsm_str_eq(s->opt->time, TSM_STR("now"));
+    s->timed = batch || now || tsm_json_has_time(w, root);
+    struct tsm_str given = s->opt->time;
+    if (now || (given.n && !s->timed && has_name(root, tsm_csv_take_until(&given, ','))) ||
+        (batch && root.text.n < TSM_LINE_MAX))
+        return true;
+    if (w->npaths && (batch || !s->timed))
+        return false;
+    if (!w->several_rows && !tsm_json_holds_list(root, s->timed ? 3 : 2))
+        return true;
+    if (s->place == TSM_JSON_UNKNOWN)
+        w->rc = TSM_EBUSY;
+    if (s->place == TSM_JSON_MESSAGE && w->several_rows)
+        tsm_buf_printf(s->warning,
+                       "an object with a time of its own is one point; for a point per row give%s",
+                       rows_options(w));
+    return s->place != TSM_JSON_ALONE;
+}
+
+static bool encloses(const struct path *outer, const struct path *inner)
+{
+    bool all = outer->n < inner->n;
+    for (size_t i = 0; i < outer->n && all; i++)
+        all = tsm_str_eq(outer->keys[i], inner->keys[i]);
+    return all;
+}
+
+/* A single row beside a long table describes that table, and so do the rows that enclose it. */
+static void drop_descriptions(struct walk *w)
+{
+    const struct path *end = w->paths + w->npaths, *longest = w->paths;
+    for (const struct path *p = w->paths; p < end; p++)
+        longest = p->rows > longest->rows ? p : longest;
+    if (w->npaths < 2 || w->npaths == PATHS || longest->rows < LONG * longest->tables)
+        return;
+    for (const struct path *p = w->paths; p < end; p++)
+        if (p != longest && p->rows > 1 && !encloses(p, longest))
+            return;
+    w->paths[0] = *longest;
+    w->npaths = 1;
+}
+
+static void write_document(struct walk *w, node root)
+{
+    const struct tsm_str rows = w->s->opt->rows;
+    tsm_buf_byte(&w->jq, '.');
+    find_tables(w, root, (node){0}, false);
+    drop_descriptions(w);
+    w->s->point = !rows.n && root.kind == '{' && stays_point(w, root);
+    if (w->s->point)
+        return;
+    const struct path found = w->paths[0];
+    if (rows.n)
+        parse_path(w->paths, rows);
+    /* A few dated notes must not pass for the data beside them. */
+    if (rows.n || (w->npaths == 1 && w->untimed <= 3 * w->rows) ||
+        (!w->npaths && root.kind == '[' &&
+         (!root.text.n || w->s->opt->time.n || w->s->opt->times.format)))
+        write_tables(w, root, (node){0}, 0, false);
+    w->paths[0] = found;
+    const char *cause = w->rc == TSM_EPARSE  ? "the rows hold long lists, which would become fields"
+                        : w->rc || w->tables ? NULL
+                        : rows.n             ? "there are no rows at the path of --rows"
+                        : w->npaths          ? "the JSON has several tables"
+                                             : "the JSON has no rows with a time in each";
+    if (cause)
+        REFUSE(w, "%s: give%s, or convert it by jq -c '%s'", cause,
+               w->npaths          ? rows_options(w)
+               : root.kind == '[' ? " --time"
+                                  : " --rows and --time",
+               w->advice.len ? tsm_buf_cstr(&w->advice) : ".");
+}
+
+int tsm_json_reshape(struct tsm_json_shape *s, struct tsm_json_node root, struct tsm_err *err)
+{
+    struct walk w = {.s = s, .err = err};
+    const node results = get(root, "results"), first = tsm_json_first(results);
+    if (!s->opt->rows.n && !tsm_str_eq(s->opt->time, TSM_STR("now")) &&
+        !tsm_json_has_time(&w, root) &&
+        (get(first, "statement_id").kind ||
+         get(tsm_json_first(get(first, "series")), "columns").kind))
+        tsm_json_write_answer(&w, results);
+    else
+        write_document(&w, root);
+    tsm_buf_release(&w.jq);
+    tsm_buf_release(&w.advice);
+    tsm_buf_release(&w.row);
+    tsm_free(w.columns);
+    return w.rc;
+}

@@ -1,0 +1,24 @@
+/* table/json/document.h: finds the table in a JSON document, and writes its rows as JSON lines. */
+#ifndef TSM_TABLE_JSON_DOCUMENT_H
+#define TSM_TABLE_JSON_DOCUMENT_H
+
+#include "table/json/tree.h"
+#include "table/options.h"
+
+struct tsm_json_shape {
+    const struct tsm_csv_options *opt;
+    /* In a message, as opposed to the only document of a file, an outer time makes one point. */
+    enum { TSM_JSON_UNKNOWN, TSM_JSON_MESSAGE, TSM_JSON_ALONE } place;
+    struct tsm_json_spill *rows;
+    struct tsm_buf *warning;
+
+    bool point;   /* result: the document is one point, and no rows were written */
+    bool timed;   /* result: that point has a time */
+    bool partial; /* result: it is a chunk of /query that announces another */
+};
+
+/* Returns TSM_EBUSY if the result depends on the unknown place, and TSM_EUSAGE with advice for a
+ * shape that is not read. After an error the rows are to be discarded. */
+int tsm_json_reshape(struct tsm_json_shape *s, struct tsm_json_node root, struct tsm_err *err);
+
+#endif

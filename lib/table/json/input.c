@@ -1,0 +1,192 @@
+/* table/json/input.c: cuts the input into documents. Lines that are one point, or no JSON at all, are
+ * copied, so that the reader of lines can reject them as they were. */
+#include "table/json/input.h"
+
+#include <inttypes.h>
+
+#include "base/alloc.h"
+#include "table/table.h"
+#include "base/banned.h"
+
+enum { PLAIN_LINES = 100 }; /* so many points without times show that no tables will come */
+
+static struct tsm_str unread(const struct tsm_json_input *in)
+{
+    return in->text.len ? tsm_str((char *)in->text.data + in->at, in->text.len - in->at)
+                        : TSM_STR("");
+}
+
+static void warn(const struct tsm_json_input *in, const char *text)
+{
+    char *message = tsm_asprintf("%s:%" PRIu64 ": %s", in->name, in->line + 1, text);
+    if (in->warn)
+        in->warn(in->ctx, message);
+    tsm_free(message);
+}
+
+static int close_document(struct tsm_json_input *in, int rc)
+{
+    rc = tsm_json_tree_close(in->tree, rc, &in->failure);
+    in->line += rc == TSM_OK ? in->breaks : 0;
+    in->tree = NULL;
+    in->root.kind = 0;
+    in->breaks = 0;
+    in->large = false;
+    return rc;
+}
+
+/* Reads a byte between documents. */
+static void pass_byte(struct tsm_json_input *in, struct tsm_buf *out)
+{
+    const uint8_t c = in->text.data[in->at];
+    if (!in->copying && (c == '{' || c == '[')) {
+        in->tree = tsm_json_tree_new();
+        in->start = in->at;
+        return;
+    }
+    in->at++;
+    if (c == ',' && in->documents && !in->copying) { /* as in an array without its brackets */
+        in->converted = true;
+        return;
+    }
+    in->copying = c != '\n' && (in->copying || !c || !strchr(" \t\r\xef\xbb\xbf", c));
+    if (!in->converted || in->in_line || in->copying) {
+        tsm_buf_byte(out, c);
+        in->in_line = c != '\n' && (in->in_line || in->copying);
+    }
+    in->line += c == '\n';
+    in->plain = c == '\n' && !in->converted && (in->timed || in->documents > PLAIN_LINES);
+}
+
+static int parse(struct tsm_json_input *in)
+{
+    struct tsm_str text = unread(in);
+    const bool cut = !text.n;
+    int rc = cut ? tsm_err_set(&in->failure, TSM_EPARSE, "the JSON is cut off")
+                 : tsm_json_tree_parse(in->tree, &text, &in->root, &in->failure);
+    while (in->at < in->text.len - text.n)
+        in->breaks += in->text.data[in->at++] == '\n';
+    in->large |= in->at - in->start > 2 * (size_t)TSM_LINE_MAX;
+    if (rc != TSM_EPARSE)
+        return rc;
+    /* A broken line shows within the next two, and does not end the input. */
+    if (in->large || in->indented || in->breaks > 3 || (cut && !in->lines && !in->documents)) {
+        in->line += in->breaks - (in->at && in->text.data[in->at - 1] == '\n');
+        return rc;
+    }
+    in->at = in->start;
+    in->breaks = 0;
+    in->copying = true;
+    return close_document(in, TSM_OK);
+}
+
+static int convert(struct tsm_json_input *in, struct tsm_buf *out)
+{
+    struct tsm_buf warning = {0};
+    struct tsm_json_shape s = {.opt = in->opt, .rows = &in->rows, .warning = &warning};
+    const bool line = !in->breaks && !in->large;
+    if (in->documents || (in->lines && line) || tsm_str_trim(unread(in)).n)
+        s.place = TSM_JSON_MESSAGE;
+    else if (in->ended || unread(in).n > TSM_LINE_MAX)
+        s.place = TSM_JSON_ALONE;
+    int rc = in->patient && !s.place ? TSM_EBUSY : tsm_json_reshape(&s, in->root, &in->failure);
+    if (rc == TSM_OK && warning.len && !in->warned) {
+        warn(in, tsm_buf_cstr(&warning));
+        in->warned = true;
+    }
+    tsm_buf_release(&warning);
+    in->hungry = rc == TSM_EBUSY;
+    if (in->hungry)
+        return TSM_OK;
+    tsm_buf_add(out, "\n", in->in_line);
+    /* The reader of lines rejects an array. */
+    const bool copy = line && (s.point || (rc != TSM_OK && in->root.kind == '[' &&
+                                           tsm_json_first(in->root).kind != '{' && in->lines));
+    in->converted |= in->in_line || !copy;
+    in->indented |= in->breaks > 0;
+    in->in_line = copy;
+    in->timed = s.timed;
+    in->partial = s.partial;
+    if (rc != TSM_OK)
+        tsm_json_spill_release(&in->rows);
+    if (copy) {
+        tsm_buf_add(out, in->text.data + in->start, in->at - in->start);
+    } else if (s.point) {
+        tsm_json_print(&in->rows.tail, in->root);
+        tsm_buf_byte(&in->rows.tail, '\n');
+    } else if (rc != TSM_OK && !in->documents) {
+        return rc;
+    } else if (rc != TSM_OK) { /* Once a pipe is running, one odd message must not end it. */
+        warn(in, in->failure.msg);
+        in->refused++;
+    }
+    in->documents++;
+    return close_document(in, tsm_json_spill_view(&in->rows, &in->unsent, &in->failure));
+}
+
+static int send_rows(struct tsm_json_input *in, struct tsm_buf *out, size_t max)
+{
+    const size_t n = in->unsent.n < max ? in->unsent.n : max;
+    tsm_buf_add(out, in->unsent.p, n);
+    in->unsent = tsm_str(in->unsent.p + n, in->unsent.n - n);
+    if (in->rows.filed)
+        tsm_map_forget(&in->rows.map, 0, in->rows.filed);
+    int rc = tsm_map_check(&in->rows.map, TSM_OK, &in->failure);
+    if (!in->unsent.n)
+        tsm_json_spill_release(&in->rows);
+    return rc;
+}
+
+/* Drops the text that is done with, or checks the end of the input. */
+static int await_input(struct tsm_json_input *in)
+{
+    const size_t done = in->tree && !in->large ? in->start : in->at;
+    if (done)
+        memmove(in->text.data, in->text.data + done, in->text.len - done);
+    in->at = in->text.len -= done;
+    in->start = 0;
+    if (in->ended && in->partial)
+        return tsm_err_set(&in->failure, TSM_EPARSE,
+                           "the answer is cut off: its end is marked as partial");
+    if (in->ended && in->refused)
+        return tsm_err_set(&in->failure, TSM_EPARSE, "%" PRIu64 " of the documents were not loaded",
+                           in->refused);
+    in->hungry = true;
+    return TSM_OK;
+}
+
+int tsm_json_input_read(struct tsm_json_input *in, struct tsm_buf *out, size_t max,
+                        struct tsm_err *err)
+{
+    const size_t end = out->len + max;
+    int rc = in->failure.code;
+    in->hungry = false;
+    while (rc == TSM_OK && !in->hungry && out->len < end) {
+        if (in->unsent.n) {
+            rc = send_rows(in, out, end - out->len);
+        } else if (in->root.kind) {
+            rc = convert(in, out);
+        } else if (in->tree && (unread(in).n || in->ended)) {
+            rc = parse(in);
+        } else if (!unread(in).n) {
+            rc = await_input(in);
+        } else if (in->plain) {
+            tsm_buf_str(out, unread(in));
+            in->at = in->text.len;
+        } else {
+            pass_byte(in, out);
+        }
+    }
+    in->failure.code = rc;
+    return rc == TSM_OK ? rc
+                        : tsm_err_set(err, rc, "%s:%" PRIu64 ": %s", in->name, in->line + 1,
+                                      in->failure.msg);
+}
+
+void tsm_json_input_release(struct tsm_json_input *in)
+{
+    close_document(in, TSM_OK);
+    tsm_json_spill_release(&in->rows);
+    tsm_buf_release(&in->text);
+    *in = (struct tsm_json_input){0};
+}

@@ -1,0 +1,117 @@
+/*
+ * table/reader.h: reads a CSV file into the same batches as line protocol.
+ *
+ * What the options leave open is decided from a sample, in two steps. table/csv/layout.h finds how the
+ * text is cut into rows. This object then finds the time, and a type for each field.
+ *
+ * Some decisions come later: the type of a column that was empty so far, or of a new measurement,
+ * and the columns of a further header. So a piece of text is read in two steps, too. Any thread
+ * parses it by what is decided so far. One thread settles the pieces in their order: it makes the
+ * decisions that are due, and parses again what they concern.
+ *
+ * The same interface reads JSON lines (table/json/json.h).
+ */
+#ifndef TSM_TABLE_READER_H
+#define TSM_TABLE_READER_H
+
+#include "format/line.h"
+#include "table/columns/known.h"
+#include "table/csv/layout.h"
+#include "table/series/repeats.h"
+
+enum tsm_csv_news {
+    TSM_CSV_DECIDED, /* the options that say what was decided, quoted for a shell */
+    TSM_CSV_HINT,    /* something may not be as the user wants it */
+    TSM_CSV_LOSS,    /* something of the file will not be found in the database */
+    TSM_CSV_FAILURE, /* the same, because of a wrong decision: the load has failed */
+    TSM_CSV_ADVICE,  /* nothing is wrong, but later files may need an option */
+};
+
+/* What the files of a load have written, for table/series/files.h. */
+struct tsm_csv_run {
+    struct tsm_csv_repeats seen;
+    struct tsm_csv_period *times; /* of each finished file */
+    size_t n, cap;
+};
+
+/* The file, and where its points go. */
+struct tsm_csv_context {
+    const char *name;    /* for messages */
+    struct tsm_str stem; /* the measurement when nothing else names one; may be empty */
+    struct tsm_str tag;  /* tells the file from the others, if the options have a file_tag */
+    int64_t now;         /* for rows without a time */
+    bool live;           /* they get tsm_csv_part.now instead */
+    bool document;       /* the JSON lines were made of documents */
+    bool collected;      /* a pipe that is read as a file, so its rows arrive at once */
+    size_t memory;       /* for finding rows that replace each other */
+    /* The text behind the sample, if pread(2) gives it; else size is 0. fd is taken over. */
+    struct tsm_csv_rest {
+        int fd;
+        uint64_t from, size; /* of the file */
+    } rest;
+    struct tsm_csv_repeats *samples; /* shared by the files of a load; NULL: there is only one */
+    struct tsm_csv_run *run;         /* the same */
+    struct tsm_csv_known *known;
+    void (*tell)(void *ctx, enum tsm_csv_news news, const char *message);
+    void *ctx;
+};
+
+struct tsm_csv;
+
+/* Borrows the options. sample: the whole records after the header that are there; complete: the
+ * file has no more. */
+struct tsm_csv *tsm_csv_open(const struct tsm_csv_options *opt, const struct tsm_csv_layout *layout,
+                             struct tsm_str header, struct tsm_str sample, bool complete,
+                             const struct tsm_csv_context *context);
+/* Tells what concerns the whole file, unless nothing was settled. NULL is allowed. */
+void tsm_csv_close(struct tsm_csv *csv);
+
+struct tsm_csv_odd_lines {
+    uint64_t passed, rejected;
+    uint64_t first; /* its number; 0: there is none */
+};
+
+/* A piece of whole records on its way into points. */
+struct tsm_csv_part {
+    /* The caller sets these, and zeroes the rest; `notes` may keep its memory. */
+    struct tsm_str text;
+    int64_t now;
+    struct tsm_points *points;
+    tsm_reject_fn *reject;     /* lines count from 1 in the piece */
+    void (*forget)(void *ctx); /* takes back all calls of reject() */
+    void *ctx;
+
+    uint32_t lines;       /* of the piece before text */
+    struct tsm_buf notes; /* struct tsm_csv_note for each point */
+    struct tsm_csv_outcome {
+        uint64_t table, decisions; /* by which it was parsed; table 0: it was not */
+        bool undecided;            /* it met a value whose type is open, and stopped */
+        bool guessed;              /* it met a word for "no value" in such a column */
+        size_t used;               /* of text: up to a further header */
+        uint32_t lines;            /* the same */
+        uint64_t valueless, dropped;
+        struct tsm_csv_odd_lines odd[TSM_CSV_ODD_KINDS];
+        uint32_t rounded_line;      /* the first with a whole number that a float has rounded */
+        struct tsm_csv_kind *hasty; /* a string field that has got a number */
+    } outcome;
+};
+
+/* Any thread, before tsm_csv_settle(). It only saves that one's time. */
+void tsm_csv_parse(struct tsm_csv *csv, struct tsm_csv_part *part);
+/* Afterwards the points and rejections are final. They are those of the rows up to the next header.
+ * If part->text is not empty then, the caller takes them away and calls again. line: the number of
+ * lines of the file before the piece. TSM_EUSAGE: the options do not fit the file, or it is
+ * ambiguous. */
+int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
+                   struct tsm_err *err);
+
+/* What must stand before the rows that were settled last so that they can be loaded again, without
+ * its last line end. */
+struct tsm_str tsm_csv_header(const struct tsm_csv *csv);
+/* Whether a later run could go on behind the rows that were settled. It would know neither a
+ * further header, nor which half of a repeated hour has come, nor the numbers of duplicates. */
+bool tsm_csv_may_resume(const struct tsm_csv *csv);
+/* Whether a wrong decision has lost values so far. A later run must read the whole file. */
+bool tsm_csv_has_failed(const struct tsm_csv *csv);
+
+#endif

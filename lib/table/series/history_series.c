@@ -1,0 +1,361 @@
+/* table/series/history_series.c: tells the file of another source from a corrected file. Both overwrite
+ * stored rows, but only the first has another constant label and mostly other numbers. */
+#include "base/alloc.h"
+#include "base/time.h"
+#include "table/series/history.h"
+#include "table/series/series.h"
+#include "table/time/time_sample.h"
+#include "base/banned.h"
+
+enum {
+    CELLS = 30000,      /* about this many stored values are fetched for the first batch */
+    LATER_CELLS = 1000, /* and this many for a later one */
+    RUN = 10,           /* a stored label is constant if it lasts for this many rows on average */
+};
+
+/* These counts describe one column in the rows that would be overwritten. */
+struct column {
+    size_t same, different;
+    size_t foreign, lost;         /* rows with another label, and those with another number too */
+    bool is_foreign;              /* the last row had another label */
+    size_t changes;               /* how often the stored value differs from the one before */
+    const struct tsm_field *last; /* the stored value of the last such row */
+};
+
+struct comparison {
+    const struct tsm_csv *csv;
+    struct tsm_str measurement;
+    struct tsm_points stored;
+    struct tsm_map places; /* maps a time and series key to its row in `stored` */
+    struct tsm_buf key;
+    const struct tsm_field **cells; /* one stored row, by the table's columns */
+    struct column *columns;
+    size_t rows;           /* the number of stored rows that would be overwritten */
+    size_t changed, inner; /* those with another number, and those not at either end of `times` */
+    struct tsm_csv_period times;
+    const struct tsm_csv_column *hour; /* from find_hour() */
+    bool other_hour;
+};
+
+static bool is_label(const struct tsm_csv_column *c)
+{
+    return c->label && c->constant.n;
+}
+
+/* A file with one row cannot show that its column of hours belongs to the time. */
+static const struct tsm_csv_column *find_hour(const struct tsm_csv *csv,
+                                              struct tsm_csv_period times)
+{
+    const struct tsm_csv_table *t = csv->table;
+    if (!t->guessed || t->nparts || csv->opt->time.n || times.first != times.last)
+        return NULL;
+    for (const struct tsm_csv_column *c = t->columns; c < t->columns + t->ncolumns; c++)
+        if (c->role == TSM_CSV_FIELD &&
+            tsm_csv_has_only(c->name, "hour hh stunde uur heure hora ora", ""))
+            return c;
+    return NULL;
+}
+
+static bool is_equal(const struct tsm_field *a, const struct tsm_field *b)
+{
+    if (a->type == TSM_STRING || b->type == TSM_STRING)
+        return a->type == b->type && tsm_str_eq(a->value.s, b->value.s);
+    return a->type == b->type && a->type != TSM_BOOLEAN
+               ? a->value.u == b->value.u
+               : tsm_csv_number_of(a) == tsm_csv_number_of(b);
+}
+
+/* Fills c->cells. Returns false if the row has a tag that the table lacks. */
+static bool spread_row(struct comparison *c, const struct tsm_point *row)
+{
+    const struct tsm_csv_table *t = c->csv->table;
+    memset((void *)c->cells, 0, t->ncolumns * sizeof(void *));
+    for (size_t i = 0; i < row->nfields; i++) {
+        const struct tsm_field *f = &c->stored.fields[row->first_field + i];
+        const struct tsm_csv_column *column = tsm_csv_column(t, f->name);
+        if (column)
+            c->cells[column - t->columns] = f;
+        else if (tsm_csv_known_get(c->csv->context.known, c->measurement, f->name) &
+                 TSM_CSV_KNOWN_TAG)
+            return false;
+    }
+    return true;
+}
+
+static void index_row(struct comparison *c, uint32_t row)
+{
+    const struct tsm_csv_table *t = c->csv->table;
+    if (!spread_row(c, &c->stored.points[row]))
+        return;
+    tsm_buf_reset(&c->key);
+    tsm_csv_add_measurement(&c->key, c->measurement);
+    for (size_t i = 0; i < t->ntags; i++) {
+        const struct tsm_field *tag = c->cells[t->tags[i].column];
+        if (!tag || tag->type != TSM_STRING)
+            continue;
+        tsm_buf_str(&c->key, t->tags[i].prefix);
+        tsm_escape_tag(&c->key, tag->value.s);
+    }
+    tsm_buf_add(&c->key, &c->stored.points[row].time, sizeof(int64_t));
+    struct tsm_str key = tsm_arena_str(&c->stored.arena, tsm_buf_view(&c->key));
+    if (tsm_map_get(&c->places, key, tsm_hash(key)) == TSM_MAP_NONE)
+        tsm_map_put(&c->places, key, tsm_hash(key), row);
+}
+
+static void compare_point(struct comparison *c, const struct tsm_points *points,
+                          const struct tsm_point *p)
+{
+    const struct tsm_csv_table *t = c->csv->table;
+    tsm_buf_reset(&c->key);
+    tsm_buf_str(&c->key, p->raw_key);
+    tsm_buf_add(&c->key, &p->time, sizeof p->time);
+    uint32_t row = tsm_map_get(&c->places, tsm_buf_view(&c->key), tsm_hash(tsm_buf_view(&c->key)));
+    if (row == TSM_MAP_NONE || !spread_row(c, &c->stored.points[row]))
+        return;
+    bool changed = false;
+    c->rows++;
+    c->inner += p->time != c->times.first && p->time != c->times.last;
+    for (size_t i = 0; i < p->nfields; i++) {
+        const struct tsm_field *f = &points->fields[p->first_field + i];
+        const struct tsm_csv_column *column = tsm_csv_column(t, f->name);
+        if (!column || !(is_label(column) || tsm_type_is_number(f->type)))
+            continue;
+        const struct tsm_field *old = c->cells[column - t->columns];
+        struct column *n = &c->columns[column - t->columns];
+        if (!old || !is_equal(old, f))
+            n->different++;
+        else if (is_label(column) || tsm_csv_number_of(f) != 0) /* any two sources share zeros */
+            n->same++;
+        n->foreign += n->is_foreign = old && is_label(column) && !is_equal(old, f);
+        n->changes += old && n->last && !is_equal(old, n->last);
+        n->last = old ? old : n->last;
+        changed |= old && !is_label(column) && !is_equal(old, f);
+        c->other_hour |= old && column == c->hour && !is_equal(old, f);
+    }
+    c->changed += changed;
+    for (size_t i = 0; i < t->ncolumns; i++)
+        c->columns[i].lost += changed && c->columns[i].is_foreign;
+}
+
+static bool names_station(struct tsm_str name)
+{
+    return tsm_csv_has_only(
+        name, "station stationid stn site sensor device meter host room location city",
+        "id name no nr code weather");
+}
+
+/* Returns a label that has other values in the stored rows, or NULL. Sets *unlike if it shows
+ * another source: it is constant there or named like a station, and most numbers or rows differ
+ * too. A constant of both sides, such as a scale factor, is not counted. */
+static const struct tsm_csv_column *find_other_label(const struct comparison *c, bool *unlike)
+{
+    const struct tsm_csv_table *t = c->csv->table;
+    const struct tsm_csv_column *label = NULL;
+    size_t same = 0, different = 0;
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        const struct column *n = &c->columns[i];
+        if (!is_label(&t->columns[i])) {
+            same += n->changes || n->different || c->rows < RUN ? n->same : 0;
+            different += n->different;
+        }
+    }
+    *unlike = false;
+    for (size_t i = 0; i < t->ncolumns && !*unlike; i++) {
+        const struct column *n = &c->columns[i];
+        const bool constant = n->foreign && !n->same && n->changes <= c->rows / RUN;
+        const bool source = tsm_csv_may_name_source(&t->columns[i]);
+        const bool lost = source && 2 * n->lost > n->foreign;
+        *unlike = constant ? source && (different > same || 2 * c->changed > c->rows)
+                           : lost && !n->same && names_station(t->columns[i].name);
+        label = *unlike || (!label && (constant || lost)) ? &t->columns[i] : label;
+    }
+    return label;
+}
+
+static bool has_rows(const struct comparison *c, int64_t first, int64_t last)
+{
+    const struct tsm_csv_request request = {c->measurement, {true, first, last}, .limit = 1};
+    struct tsm_points rows = {0};
+    if (first <= last)
+        tsm_csv_known_rows(c->csv->context.known, &request, &rows);
+    const bool any = rows.n;
+    tsm_points_release(&rows);
+    return any;
+}
+
+/* Returns a period without stored rows that covers the points, or an empty one. It tries twice the
+ * length of the previous gap, in the direction of the file, so a long file needs few requests. */
+static struct tsm_csv_period next_gap(const struct comparison *c, struct tsm_csv_period previous)
+{
+    const double reach = 2 * ((double)previous.last - (double)previous.first);
+    const bool back = c->times.first < previous.first;
+    struct tsm_csv_period gap = tsm_csv_widen(c->times, back ? reach : 0, back ? 0 : reach);
+    gap.any = previous.any && !has_rows(c, gap.first, gap.last);
+    return gap;
+}
+
+/* Notes the hour of the first point. Returns true if an earlier file of the run had another. */
+static bool note_hour(const struct comparison *c, const struct tsm_points *points)
+{
+    const struct tsm_point *p = points->points;
+    struct tsm_csv_seen before;
+    for (size_t i = 0; c->hour && c->csv->context.samples && i < p->nfields; i++) {
+        const struct tsm_field *f = &points->fields[p->first_field + i];
+        const uint32_t value = tsm_csv_hash_value(f, 1);
+        if (tsm_str_eq(f->name, c->hour->name))
+            return tsm_csv_note_row(c->csv->context.samples, p->hash, p->time, 1, value, &before) ==
+                       TSM_CSV_REPEAT &&
+                   before.values != value;
+    }
+    return false;
+}
+
+static int refuse_hour(const struct comparison *c, struct tsm_err *err)
+{
+    struct tsm_buf list = {0}, option = {0};
+    tsm_csv_add_name(&list, c->csv->table->columns[c->csv->table->time].name);
+    tsm_csv_add_name(&list, c->hour->name);
+    tsm_csv_add_option(&option, "time", tsm_buf_view(&list));
+    int rc = tsm_err_set(err, TSM_EUSAGE,
+                         "the row would replace one of another hour; --duplicates last allows "
+                         "that; to keep both, load all files into a new measurement with%s",
+                         tsm_buf_cstr(&option));
+    tsm_buf_release(&list);
+    tsm_buf_release(&option);
+    return rc;
+}
+
+static int refuse(const struct comparison *c, const struct tsm_csv_column *label,
+                  struct tsm_err *err)
+{
+    const struct tsm_csv_table *t = c->csv->table;
+    struct tsm_buf remedy = {0}, tags = {0};
+    if (c->csv->context.known->ask) {
+        tsm_buf_puts(&remedy, "load the file again after you run: ");
+        tsm_csv_add_retagging(c->csv, c->measurement, label->name, &remedy);
+    } else { /* The rows are those of this run, and there is no database to edit. */
+        for (size_t i = 0; i < t->ntags; i++)
+            tsm_csv_add_name(&tags, t->columns[t->tags[i].column].name);
+        tsm_csv_add_name(&tags, label->name);
+        tsm_buf_puts(&remedy, "give");
+        tsm_csv_add_option(&remedy, "tags", tsm_buf_view(&tags));
+    }
+    int rc = tsm_err_set(err, TSM_EUSAGE,
+                         "the rows of '%.*s' would replace stored ones with another '%.*s' and "
+                         "other numbers; --duplicates last allows that; to keep both, %s",
+                         TSM_CSV_SHOWN(label->constant), TSM_CSV_SHOWN(label->name),
+                         tsm_buf_cstr(&remedy));
+    tsm_buf_release(&remedy);
+    tsm_buf_release(&tags);
+    return rc;
+}
+
+static bool needs_check(const struct tsm_csv *csv, struct tsm_csv_period times)
+{
+    const struct tsm_csv_table *t = csv->table;
+    bool any = false;
+    if (tsm_csv_lacks_time(t) || (csv->context.live && csv->points) ||
+        (csv->checked.any && times.first >= csv->checked.first && times.last <= csv->checked.last))
+        return false;
+    for (size_t i = 0; i < t->ncolumns; i++)
+        any |= is_label(&t->columns[i]);
+    return any || find_hour(csv, times);
+}
+
+static uint32_t hash_labels(const struct tsm_csv *csv, const struct tsm_points *points, size_t row)
+{
+    uint32_t hash = 0;
+    for (size_t i = 0; i < points->points[row].nfields; i++) {
+        const struct tsm_field *f = &points->fields[points->points[row].first_field + i];
+        const struct tsm_csv_column *column = tsm_csv_column(csv->table, f->name);
+        hash = column && is_label(column) ? 31 * hash + tsm_csv_hash_value(f, 1) : hash;
+    }
+    return hash;
+}
+
+/* Adds the points to their file's bounds. Returns true when those first overlap the bounds of an
+ * earlier file with other labels. Only such a file is worth a flush. */
+static bool begins_overlap(const struct tsm_csv *csv, const struct tsm_points *points)
+{
+    struct tsm_csv_known *k = csv->context.known;
+    TSM_GROW(k->files, k->nfiles + 1, k->capfiles);
+    if (!csv->points || !k->nfiles)
+        k->files[k->nfiles++] = (struct tsm_csv_bounds){0};
+    struct tsm_csv_bounds *own = &k->files[k->nfiles - 1];
+    for (size_t i = 0; i < points->n; i++) {
+        tsm_csv_extend(&own->times, points->points[i].time);
+        tsm_csv_extend(&own->series, (uint32_t)points->points[i].hash);
+    }
+    tsm_csv_extend(&own->labels, hash_labels(csv, points, 0));
+    tsm_csv_extend(&own->labels, hash_labels(csv, points, points->n - 1));
+    const bool before = own->overlaps;
+    for (const struct tsm_csv_bounds *b = k->files; b < own && own->labels.last && !own->overlaps;
+         b++)
+        own->overlaps = b->times.last >= own->times.first && b->times.first <= own->times.last &&
+                        b->series.last >= own->series.first &&
+                        b->series.first <= own->series.last &&
+                        (b->labels.first != own->labels.last ||
+                         b->labels.last != own->labels.first);
+    return own->overlaps && !before;
+}
+
+int tsm_csv_check_overwrite(struct tsm_csv *csv, const struct tsm_points *points,
+                            struct tsm_csv_period times, struct tsm_err *err)
+{
+    if (!csv->context.known->ask && !csv->points && !find_hour(csv, times))
+        csv->checked = (struct tsm_csv_period){true, INT64_MIN, INT64_MAX}; /* nothing is stored */
+    const bool flush = csv->context.samples && begins_overlap(csv, points);
+    csv->checked.any &= !flush;
+    if (!needs_check(csv, times))
+        return TSM_OK;
+    const size_t n = csv->table->ncolumns;
+    struct comparison c = {.csv = csv, .times = times, .hour = find_hour(csv, times)};
+    c.measurement = tsm_csv_measurement_of(points->points, &c.stored.arena);
+    c.cells = tsm_arena_alloc(&c.stored.arena, n * sizeof(void *));
+    c.columns = tsm_arena_calloc(&c.stored.arena, n * sizeof *c.columns);
+    const struct tsm_csv_request request = {c.measurement, times, .flush = flush,
+                                            .limit = (csv->points ? LATER_CELLS : CELLS) / n + RUN};
+    const struct tsm_csv_period gap = next_gap(&c, csv->checked);
+    if (!gap.any)
+        tsm_csv_known_rows(csv->context.known, &request, &c.stored);
+    for (uint32_t i = 0; i < c.stored.n; i++)
+        index_row(&c, i);
+    for (size_t i = 0; i < points->n && c.places.used; i++)
+        compare_point(&c, points, &points->points[i]);
+    c.other_hour |= note_hour(&c, points);
+    bool unlike;
+    const struct tsm_csv_column *label = find_other_label(&c, &unlike);
+    /* Daily files may share midnight, which says nothing about their other rows. */
+    const bool overlaps = label ? c.inner : c.rows;
+    /* The first overlap decides for the whole file. Until then, the known gap needs no request. */
+    csv->checked = overlaps  ? (struct tsm_csv_period){true, INT64_MIN, INT64_MAX}
+                   : gap.any ? gap
+                             : times;
+    csv->checked.any = overlaps || !c.stored.n;
+    int rc = c.other_hour      ? refuse_hour(&c, err)
+             : label && unlike ? refuse(&c, label, err)
+                               : TSM_OK;
+    if (rc == TSM_OK && label)
+        tsm_csv_tell(csv,
+                     overlaps || 2 * c.rows >= points->n || c.changed ? TSM_CSV_LOSS : TSM_CSV_HINT,
+                     0, "rows of '%.*s' replace stored ones with another '%.*s'",
+                     TSM_CSV_SHOWN(label->constant), TSM_CSV_SHOWN(label->name));
+    tsm_map_release(&c.places);
+    tsm_buf_release(&c.key);
+    tsm_points_release(&c.stored);
+    return rc;
+}
+
+struct tsm_csv_period tsm_csv_widen(struct tsm_csv_period times, double before, double after)
+{
+    const double first = (double)times.first - before, last = (double)times.last + after;
+    if (before > 0) {
+        const int64_t t = first > (double)TSM_TIME_MIN ? (int64_t)first : TSM_TIME_MIN;
+        times.first = t < times.first ? t : times.first;
+    }
+    if (after > 0) {
+        const int64_t t = last < (double)TSM_TIME_MAX ? (int64_t)last : TSM_TIME_MAX;
+        times.last = t > times.last ? t : times.last;
+    }
+    return times;
+}

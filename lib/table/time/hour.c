@@ -1,0 +1,50 @@
+/* table/time/hour.c: remembers the last row of each series in that hour. */
+#include "table/time/hour.h"
+
+#include "base/alloc.h"
+#include "table/table.h"
+#include "base/banned.h"
+
+void tsm_csv_hour_settle(struct tsm_csv_hour *h, struct tsm_point *p, int64_t later)
+{
+    uint32_t at = tsm_map_get(&h->series, p->raw_key, p->hash);
+    if (at == TSM_MAP_NONE) {
+        at = (uint32_t)h->n++;
+        TSM_GROW(h->last, h->n, h->cap);
+        tsm_map_put(&h->series, tsm_arena_str(&h->keys, p->raw_key), p->hash, at);
+        p->time += h->descending ? later : 0;
+    } else if (h->descending) {
+        p->time += h->last[at] >= p->time && h->last[at] <= p->time + later ? 0 : later;
+    } else if (h->last[at] >= p->time && h->last[at] <= p->time + later) {
+        p->time += later;
+    }
+    h->last[at] = p->time;
+}
+
+void tsm_csv_hour_release(struct tsm_csv_hour *h)
+{
+    tsm_map_release(&h->series);
+    tsm_free(h->last);
+    tsm_arena_release(&h->keys);
+    *h = (struct tsm_csv_hour){0};
+}
+
+void tsm_csv_settle_local_time(struct tsm_csv *csv, struct tsm_point *p, int64_t later,
+                               uint64_t line)
+{
+    if (later == TSM_CSV_SKIPPED && !csv->told_of_skipped) {
+        tsm_csv_tell(csv, TSM_CSV_LOSS, line,
+                     "this local time does not exist, as clocks are put forward: such rows are "
+                     "stored beside that hour; is --time-zone right?");
+        csv->told_of_skipped = true;
+    }
+    csv->in_hour = later > 0;
+    if (csv->in_hour) {
+        if (!csv->told_of_hour)
+            tsm_csv_tell(csv, TSM_CSV_LOSS, line,
+                         "this local time happens twice, as clocks are put back: the rows of a "
+                         "series are taken to be in order of time");
+        csv->told_of_hour = true;
+        tsm_csv_hour_settle(&csv->hour, p, later);
+    }
+}

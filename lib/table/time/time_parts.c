@@ -1,0 +1,684 @@
+/* table/time/time_parts.c: detects times that need a format, or span several columns. Formats are tried on
+ * the cells of the sample. Each reaches some precision, such as the day, and a column with a
+ * fitting name and cells adds the finer parts. --time and --time-format can express every
+ * result. */
+#include "base/num.h"
+#include "base/time.h"
+#include "table/time/time_sample.h"
+#include "base/banned.h"
+
+enum level { NOTHING, YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, ALL };
+
+#define YEARS "year yr yyyy yy jahr jaar année annee año ano anno rok år 年"
+#define MONTHS "month mon mo mm mnth monat maand mois mes mês mese 月"
+#define DAYS "day dd dy da date tag dag jour dia día giorno 日"
+#define HOURS "hour hr hh he stunde uur heure hora ora 時"
+#define CLOCK_WORDS "time zeit uhrzeit tijd tijdstip tid klo aika ora czas cas saat 时间 時刻"
+#define CLOCKS CLOCK_WORDS " hhmm hrmn hhmmss utc gmt lst est cst mst pst cet mez"
+#define PERIODS "time date datum period periode timestamp yyyymm yearmonth ym " YEARS " " MONTHS
+#define FILLERS "of the local utc gmt lst obs start ending beginning end calendar number num no"
+
+static const struct form {
+    const char *format;
+    enum level level;
+    size_t width;      /* of a number; 0: it is none */
+    const char *names; /* the column needs one of these words; NULL: the cells are proof enough */
+} forms[] = {
+    {"%Y%m%d", DAY, 8, NULL},
+    {"%Y%m%d%H", HOUR, 10, NULL},
+    {"%Y%m%d%H%M", MINUTE, 12, NULL},
+    {"%Y%m%d%H%M%S", SECOND, 14, NULL},
+    {"%Y%m%d%H%M%S%f", ALL, 17, NULL},
+    {"%Y%m%d %K", ALL, 0, NULL},
+    {"%Y%m%d-%K", ALL, 0, NULL},
+    {"%Y%m%d:%H%M", MINUTE, 0, NULL},
+    {"%Y%m%d %H%M", MINUTE, 0, NULL},
+    {"%Y%m%d_%H%M", MINUTE, 0, NULL},
+    {"%Y%m%d %H%M%S", SECOND, 0, NULL},
+    {"%Y%m%d_%H%M%S", SECOND, 0, NULL},
+    {"%Y%m%d-%H%M%S", SECOND, 0, NULL},
+    {"%Y%m%d %H%M%S%f", ALL, 0, NULL},
+    {"%v %H", HOUR, 0, NULL},
+    {"%vT%H", HOUR, 0, NULL},
+    {"%vT%H%Z", ALL, 0, NULL},
+    {"%v %H %p", ALL, 0, NULL},
+    {"%v %H%M", MINUTE, 0, NULL},
+    {"%v %H%M%S", SECOND, 0, NULL},
+    {"%v %H:%M:%S", SECOND, 0, NULL},
+    {"%v %H.%M.%S", SECOND, 0, NULL},
+    {"%v %H.%M", MINUTE, 0, NULL},
+    {"%v %Hh%M", MINUTE, 0, NULL},
+    {"%v %H-%M-%S", SECOND, 0, NULL},
+    {"%v_%H-%M-%S", SECOND, 0, NULL},
+    {"%v-%H-%M-%S", SECOND, 0, NULL},
+    {"%v %H:%M:%S:%f", ALL, 0, NULL},
+    {"%v %H:%M Uhr", ALL, 0, NULL},
+    {"%v %p %H:%M:%S", ALL, 0, NULL},
+    {"%v:%K", ALL, 0, NULL},
+    {"%v - %K", ALL, 0, NULL},
+    {"%v @ %K", ALL, 0, NULL},
+    {"%v at %K", ALL, 0, NULL},
+    {"%H:%M:%S %v", ALL, 0, NULL},
+    {"%H:%M %v", ALL, 0, NULL},
+    {"%a %b %d %H:%M:%S %Y", ALL, 0, NULL},
+    {"%a %b %d %H:%M:%S %Z %Y", ALL, 0, NULL},
+    {"%Y:%m:%d %K", ALL, 0, NULL},
+    {"%Y年%m月%d日 %K", ALL, 0, NULL},
+    {"%Y年%m月%d日", DAY, 0, NULL},
+    {"%d%b%Y:%K", ALL, 0, NULL},
+    {"%d%b%Y", DAY, 0, NULL},
+    {"%v.", DAY, 0, NULL},
+    {"%Y-%m", MONTH, 0, NULL},
+    {"%Y/%m", MONTH, 0, NULL},
+    {"%YM%m", MONTH, 0, NULL},
+    {"%Y-M%m", MONTH, 0, NULL},
+    {"%Y年%m月", MONTH, 0, NULL},
+    {"%m/%Y", MONTH, 0, NULL},
+    {"%m-%Y", MONTH, 0, NULL},
+    {"%b %Y", MONTH, 0, NULL},
+    {"%b-%Y", MONTH, 0, NULL},
+    {"%Y %b", MONTH, 0, NULL},
+    {"%Y-%b", MONTH, 0, NULL},
+    {"%Y Q%q", ALL, 0, NULL},
+    {"%Y-Q%q", ALL, 0, NULL},
+    {"Q%q %Y", ALL, 0, NULL},
+    {"%G-W%V", ALL, 0, NULL},
+    {"%G W%V", ALL, 0, NULL},
+    {"%Y%m", MONTH, 6, PERIODS},
+    {"%m.%Y", MONTH, 7, PERIODS},
+    {"%Y.%m", MONTH, 7, PERIODS},
+    {"%Y%j", DAY, 7, "date doy yyyyddd"},
+    {"%Y", YEAR, 4, PERIODS},
+    {"%Y.0", YEAR, 6, YEARS},
+    {"%y", YEAR, 2, "yy"},
+};
+
+/* What may be meant. Those of the level NOTHING lack the year. */
+static const struct form guesses[] = {
+    {"%y%m%d", DAY, 6, NULL},
+    {"%d%m%y", DAY, 6, NULL},
+    {"%m%d%y", DAY, 6, NULL},
+    {"%d%m%Y", DAY, 8, NULL},
+    {"%m%d%Y", DAY, 8, NULL},
+    {"%y%m%d%H", HOUR, 8, NULL},
+    {"%y%m%d%H%M", MINUTE, 10, NULL},
+    {"%y%m%d%H%M%S", SECOND, 12, NULL},
+    {"%Y", YEAR, 4, NULL},
+    {"%y", YEAR, 2, YEARS},
+    {"%b-%y", MONTH, 0, NULL},
+    {"%b %y", MONTH, 0, NULL},
+    {"%y-%b", MONTH, 0, NULL},
+    {"%y-%m", MONTH, 0, NULL},
+    {"%m/%y", MONTH, 0, NULL},
+    {"%d%b%y", DAY, 0, NULL},
+    {"%d-%m %K", NOTHING, 0, NULL},
+    {"%m-%d %K", NOTHING, 0, NULL},
+    {"%m-%dT%K", NOTHING, 0, NULL},
+    {"%m/%d %K", NOTHING, 0, NULL},
+    {"%d/%m %K", NOTHING, 0, NULL},
+    {"%d.%m. %K", NOTHING, 0, NULL},
+    {"%b %d %K", NOTHING, 0, NULL},
+    {"%b %d", NOTHING, 0, NULL},
+    {"%d-%b", NOTHING, 0, NULL},
+    {"%m/%d", NOTHING, 0, NULL},
+    {"%m-%d", NOTHING, 0, NULL},
+    {"%b", NOTHING, 0, NULL},
+    {"%K", ALL, 0, NULL},
+    {"%v %H:%M:%S%*", ALL, 0, NULL},
+    {"%v %H:%M%*", ALL, 0, NULL},
+    {"%v%*", ALL, 0, NULL},
+    {"%Y-%*", ALL, 0, PERIODS " season"},
+    {"%Y/%*", ALL, 0, PERIODS " season"},
+};
+
+static const struct part {
+    enum level from, to;
+    const char *format, *names;
+} parts[] = {
+    {YEAR, MONTH, "%m", MONTHS},
+    {YEAR, MONTH, "%m.0", MONTHS},
+    {YEAR, MONTH, "%b", MONTHS " name period"},
+    {YEAR, MONTH, "M%m", MONTHS " period"},
+    {YEAR, DAY, "%j", "doy yday jday jd julian dayofyear day year"},
+    {YEAR, ALL, "%q", "quarter qtr quartal"},
+    {YEAR, ALL, "Q%q", "quarter qtr quartal period"},
+    {YEAR, ALL, "%V", "week wk woche kw"},
+    {MONTH, DAY, "%d", DAYS " dayof month"},
+    {MONTH, DAY, "%d.0", DAYS},
+    {DAY, HOUR, "%H", HOURS " " CLOCKS},
+    {DAY, HOUR, "%H.0", HOURS},
+    {DAY, MINUTE, "%H%M", HOURS " " CLOCKS " minute"},
+    {DAY, SECOND, "%H%M%S", CLOCKS},
+    {DAY, SECOND, "%H:%M:%S", CLOCKS},
+    {DAY, SECOND, "%H.%M.%S", HOURS " " CLOCKS},
+    {DAY, MINUTE, "%H.%M", HOURS " " CLOCKS},
+    {DAY, ALL, "%H %p", HOURS " " CLOCKS},
+    {DAY, ALL, "%H:%M:%S:%f", CLOCKS},
+    {DAY, HOUR, "%H -%*", HOURS " hours " CLOCKS},
+    {HOUR, MINUTE, "%M", "minute minutes min mn mi mm minuto minuut 分"},
+    {HOUR, MINUTE, "%M.0", "minute min"},
+    {MINUTE, SECOND, "%S", "second sec ss sekunde 秒"},
+};
+
+#define END(table) ((table) + sizeof(table) / sizeof *(table))
+
+/* ---- trying a format ------------------------------------------------------------------------- */
+
+static size_t count(const char *p, size_t n, char c)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < n; i++)
+        found += p[i] == c;
+    return found;
+}
+
+/* Stricter than the reader, which takes a fraction of a second behind anything. */
+static bool reads(const char *format, size_t width, struct tsm_str cell)
+{
+    enum { YEAR_1678 = -106650, YEAR_1800 = -62091, YEAR_2101 = 47847 };
+    const struct tsm_csv_time how = {.format = format, .first_year = 2000}; /* a leap year */
+    struct tsm_csv_moment m;
+    if ((width && cell.n != width) || !tsm_csv_take_apart(&how, cell, &m))
+        return false;
+    if (strstr(format, ":%f") && memchr(cell.p + cell.n - 3, ':', 3)) /* :5 may be 5 ms */
+        return false;
+    if (format[strlen(format) - 1] == 'H' && m.seconds % 3600) /* 10.30 may be 10:30 */
+        return false;
+    if (strstr(format, "%v") || strstr(format, "%K"))
+        return !m.nanos || strpbrk(format, "SK");
+    if (count(cell.p, cell.n, '.') > count(format, strlen(format), '.') && !strchr(format, 'S'))
+        return false;
+    if (strcmp(format, "%H.%M") == 0 && cell.p[cell.n - 2] == '.') /* 10.5 is half past ten */
+        return false;
+    int64_t day = m.days[TSM_CSV_YMD / 2];
+    return day < YEAR_2101 &&
+           (width == 4 ? cell.p[0] != '0' : day >= (width ? YEAR_1800 : YEAR_1678));
+}
+
+/* A number that does not fit speaks against a format more than a word, which may be "Total". */
+static bool fits(struct tsm_csv_time_sample *s, size_t column, const char *format, size_t width)
+{
+    enum { MOST_TRIALS = 40 }; /* each is a pass over the sample */
+    const struct tsm_csv_candidate *c = &s->all[column];
+    size_t good = 0, bad = 0;
+    if ((!reads(format, width, c->first) && !reads(format, width, c->second)) ||
+        s->trials++ >= MOST_TRIALS)
+        return false;
+    struct tsm_csv_time_sample trial = {.t = s->t, .rows = s->rows};
+    struct tsm_csv_texts cells = tsm_csv_texts_of(&trial, column);
+    for (size_t i = 0; i < cells.n; i++) {
+        bool read = reads(format, width, cells.text[i]);
+        good += read;
+        bad += !read && cells.text[i].p[0] >= '0' && cells.text[i].p[0] <= '9';
+    }
+    tsm_arena_release(&trial.arena);
+    return 2 * good > cells.n && (50 * bad <= good || (width >= 8 && format[1] == 'Y'));
+}
+
+static bool has_form(const struct tsm_csv_candidate *c, enum tsm_csv_time_form form)
+{
+    return tsm_csv_mostly(c, c->forms[form]);
+}
+
+static bool has_dates(const struct tsm_csv_candidate *c)
+{
+    return tsm_csv_mostly(c, c->forms[TSM_CSV_DATE] + c->forms[TSM_CSV_INSTANT]);
+}
+
+/* 2024030508 is also a number of seconds, in 2034. */
+static bool may_be_count(const struct tsm_csv_time_sample *s, size_t column, const struct form *f)
+{
+    const struct tsm_csv_candidate *c = &s->all[column];
+    int64_t number;
+    if (f->width < 8) /* With -f csv small numbers in "time" are nanoseconds. */
+        return s->csv->opt->nanoseconds && tsm_str_eq(s->t->columns[column].name, TSM_STR("time"));
+    return f->width == 10 && tsm_parse_int(c->first, &number) &&
+           (number < 1900000000 || number < s->csv->context.now / TSM_SEC + 86400);
+}
+
+/* 2001-02 and 2009-10 are no months. */
+static bool is_season(struct tsm_str cell)
+{
+    int64_t year, next;
+    return cell.n == 7 && !tsm_csv_time_form(cell, NULL) &&
+           tsm_parse_int(tsm_str(cell.p, 4), &year) &&
+           tsm_parse_int(tsm_str(cell.p + 5, 2), &next) && next == (year + 1) % 100;
+}
+
+static bool has_seasons(const struct tsm_csv_candidate *c)
+{
+    return is_season(c->first) && is_season(c->second) && is_season(c->last) &&
+           !tsm_str_eq(c->first, c->last);
+}
+
+static const struct form *form_of(struct tsm_csv_time_sample *s, size_t column)
+{
+    const struct tsm_csv_column *c = &s->t->columns[column];
+    bool numbers = has_form(&s->all[column], TSM_CSV_TIME_NUMBER), several = s->t->nparts > 0;
+    if (numbers ? !several && (s->t->times.unit || s->t->maker) : has_seasons(&s->all[column]))
+        return NULL;
+    for (const struct form *f = forms; f < END(forms); f++) {
+        bool named = !f->names || tsm_csv_has_word(c->name, f->names) ||
+                     (f->level == YEAR && (several || (f->width == 4 && c->unnamed && !column)));
+        if (numbers == (f->width > 0) && named && !(numbers && may_be_count(s, column, f)) &&
+            fits(s, column, f->format, f->width))
+            return f;
+    }
+    return NULL;
+}
+
+bool tsm_csv_choose_by_format(struct tsm_csv_time_sample *s)
+{
+    int best = 0;
+    size_t found = s->t->time;
+    for (size_t i = 0; i < s->t->ncolumns; i++) {
+        struct tsm_str name = s->t->columns[i].name;
+        const struct form *f = has_dates(&s->all[i]) ? NULL : form_of(s, i);
+        if (!f || tsm_csv_is_taken(s, i))
+            continue;
+        bool named = tsm_csv_has_only(name, PERIODS, FILLERS " ref fiscal report reporting");
+        if (f->width && !named && !s->t->columns[i].unnamed &&
+            (f->names ? i > 0 : s->nrows < 2)) /* year_built, or an id */
+            continue;
+        int merit = 2 * (int)f->level + named;
+        found = merit > best ? i : found;
+        best = merit > best ? merit : best;
+    }
+    s->t->time = found;
+    return best > 0;
+}
+
+/* ---- further columns ------------------------------------------------------------------------- */
+
+struct chain {
+    const char *format;
+    enum level level;
+    bool whole; /* the first column is a date, which may be all of the time */
+};
+
+static void extend(struct tsm_csv_time_sample *s, struct chain *c, const char *format,
+                   enum level to)
+{
+    c->format = tsm_arena_printf(&s->csv->arena, "%s %s", c->format, format);
+    c->level = to;
+}
+
+static size_t last_part(const struct tsm_csv_table *t)
+{
+    return t->nparts ? t->parts[t->nparts - 1] : t->time;
+}
+
+/* Beside "trade_date", "trade_hour" is "hour". */
+static struct tsm_str without_prefix(struct tsm_str name, struct tsm_str other)
+{
+    size_t n = 0;
+    for (size_t i = 0; i + 1 < name.n && i < other.n && name.p[i] == other.p[i]; i++)
+        if (!tsm_csv_is_letter(name.p[i])
+                ? (uint8_t)name.p[i] < 0x80
+                : name.p[i] >= 'a' && name.p[i + 1] >= 'A' && name.p[i + 1] <= 'Z')
+            n = i + 1;
+    return tsm_str(name.p + n, name.n - n);
+}
+
+static bool is_named(const struct tsm_csv_time_sample *s, size_t column, const struct part *p)
+{
+    const struct tsm_csv_table *t = s->t;
+    struct tsm_str name = t->columns[column].name;
+    if (tsm_csv_has_word(name, "min") && column + 1 < t->ncolumns &&
+        tsm_csv_has_word(t->columns[column + 1].name, "max mean avg"))
+        return false;
+    if ((p->to == HOUR && tsm_csv_has_word(name, "hhmm hrmn hhmmss")) ||
+        (p->to == MINUTE && tsm_csv_has_word(name, "hhmmss")) ||
+        (p->from == DAY &&
+         (tsm_csv_has_word(name, "s ms sec seconds") || tsm_csv_is_word(name, "minute"))) ||
+        (p->to == DAY && tsm_csv_has_only(name, "year month", FILLERS)))
+        return false;
+    if (name.n == 1)
+        return column && column == last_part(t) + 1 &&
+               (name.p[0] | 0x20) == (p->format[1] | 0x20) && s->all[column - 1].repeats &&
+               strchr("md", p->format[1]);
+    struct tsm_str rest = without_prefix(
+        name, t->time == TSM_CSV_NO_COLUMN ? TSM_STR("") : t->columns[t->time].name);
+    return tsm_csv_has_only(rest, p->names, p->from == DAY ? FILLERS " day" : FILLERS);
+}
+
+/* Compound words with one stem, as Messdatum and Messzeit. */
+static bool is_clock_of(struct tsm_str dates, struct tsm_str name)
+{
+    for (size_t n = 1; n < dates.n && n < name.n && dates.p[n - 1] == name.p[n - 1]; n++)
+        if (n >= 3 && tsm_csv_has_only(tsm_str(name.p + n, name.n - n), CLOCK_WORDS, ""))
+            return true;
+    return false;
+}
+
+/* A column of clocks belongs to the dates if its name says so, or if rows need it to differ. */
+static size_t find_clock(struct tsm_csv_time_sample *s)
+{
+    const struct tsm_csv_table *t = s->t;
+    struct tsm_csv_meaning zone;
+    size_t found = TSM_CSV_NO_COLUMN;
+    int best = s->all[last_part(t)].repeats ? -1 : 0;
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        if (i == t->time || !has_form(&s->all[i], TSM_CSV_CLOCK))
+            continue;
+        int name = (int)tsm_csv_time_name(t->columns[i].name);
+        if (!name && (tsm_csv_has_only(t->columns[i].name, CLOCK_WORDS, "") ||
+                      is_clock_of(t->columns[t->time].name, t->columns[i].name) ||
+                      tsm_csv_zone_find(t->times.zones, t->columns[i].name, &zone)))
+            name = TSM_CSV_MENTIONS_TIME;
+        if (name > best || (name && name == best && i == t->time + 1)) {
+            found = i;
+            best = name;
+        }
+    }
+    return found;
+}
+
+/* Numbers beside a date may be values, as a duration. They are its clock if rows need them, or
+ * those of an earlier file did. */
+static bool may_continue(const struct tsm_csv_time_sample *s, const struct chain *c, size_t column)
+{
+    const struct tsm_csv_table *t = s->t;
+    const struct tsm_csv_candidate *cells = &s->all[column];
+    bool beside = column == last_part(t) + 1 || column + 1 == t->time;
+    if (c->level > DAY)
+        return beside || tsm_csv_has_word(t->columns[column].name, "minute second");
+    if (!c->whole || !has_form(cells, TSM_CSV_TIME_NUMBER))
+        return true;
+    if (beside && (cells->padded || tsm_csv_has_word(t->columns[column].name, "hhmm hhmmss")))
+        return true;
+    const bool needed = s->all[t->time].repeats || tsm_csv_was_left_out(s, column);
+    if (!tsm_csv_has_word(t->columns[column].name, HOURS " hhmm hrmn hhmmss"))
+        return beside && needed;
+    return needed || (s->nrows == 1 && !s->csv->complete);
+}
+
+static bool add_part(struct tsm_csv_time_sample *s, struct chain *c)
+{
+    struct tsm_csv_table *t = s->t;
+    size_t clock = c->level == DAY ? find_clock(s) : TSM_CSV_NO_COLUMN;
+    if (clock != TSM_CSV_NO_COLUMN) {
+        t->parts[t->nparts++] = clock;
+        extend(s, c, "%K", ALL);
+        return true;
+    }
+    for (const struct part *p = parts; p < END(parts); p++) {
+        for (size_t i = 0; p->from == c->level && i < t->ncolumns; i++) {
+            if (tsm_csv_is_time_part(t, i) || !is_named(s, i, p) || !may_continue(s, c, i) ||
+                !fits(s, i, p->format, 0) || tsm_csv_is_taken(s, i))
+                continue;
+            t->parts[t->nparts++] = i;
+            extend(s, c, p->format, p->to);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_halves(struct tsm_csv_time_sample *s, size_t column)
+{
+    return !tsm_csv_time_form(s->all[column].first, NULL) && fits(s, column, "%p", 0);
+}
+
+/* %K reads AM and PM itself. */
+static void extend_by_half(struct tsm_csv_time_sample *s, struct chain *c)
+{
+    if (!strstr(c->format, "%K"))
+        extend(s, c, "%p", ALL);
+}
+
+/* Beside a clock of 24 hours, or one that has them already, AM and PM are only values. */
+static bool needs_half(struct tsm_csv_time_sample *s, const struct chain *c)
+{
+    const struct tsm_csv_time how = {.format = c->format};
+    struct tsm_csv_texts times = tsm_csv_texts_of(s, TSM_CSV_NO_COLUMN);
+    struct tsm_csv_moment m;
+    bool any = false;
+    for (size_t i = 0; i < times.n; i++) {
+        if (!tsm_csv_take_apart(&how, times.text[i], &m))
+            continue;
+        if (m.halved || m.has_offset || m.seconds < 3600 || m.seconds / 3600 > 12)
+            return false;
+        any = true;
+    }
+    return any;
+}
+
+static void add_parts(struct tsm_csv_time_sample *s, struct chain *c)
+{
+    struct tsm_csv_table *t = s->t;
+    bool more = !tsm_str_eq(t->columns[t->time].name, TSM_STR("time"));
+    while (more)
+        more = add_part(s, c);
+    for (size_t i = 0; c->level > DAY && i < t->ncolumns; i++) {
+        if ((i == last_part(t) + 1 || tsm_csv_has_word(t->columns[i].name, "am ampm")) &&
+            has_halves(s, i) && !tsm_csv_is_taken(s, i) && needs_half(s, c)) {
+            t->parts[t->nparts++] = i;
+            extend_by_half(s, c);
+            return;
+        }
+    }
+}
+
+/* A column of --time. Its name tells which part it is; else its place does. */
+static bool take_part(struct tsm_csv_time_sample *s, struct chain *c, size_t column)
+{
+    const struct part *found = NULL;
+    bool named = false;
+    if (c->level > DAY && has_halves(s, column)) {
+        extend_by_half(s, c);
+        return true;
+    }
+    for (const struct part *p = parts; p < END(parts); p++)
+        named |= is_named(s, column, p);
+    for (const struct part *p = parts; p < END(parts); p++)
+        if (!found && p->from == c->level && (!named || is_named(s, column, p)) &&
+            fits(s, column, p->format, 0))
+            found = p;
+    if (found)
+        extend(s, c, found->format, found->to);
+    else if (c->level == DAY && !has_form(&s->all[column], TSM_CSV_TIME_NUMBER))
+        extend(s, c, "%K", ALL);
+    else
+        return strstr(c->format, "%K") && !has_form(&s->all[column], TSM_CSV_CLOCK); /* a zone */
+    return true;
+}
+
+/* 10:00-10:15 has the form of a clock with an offset. But an offset is not where the next row
+ * begins, again and again. */
+static bool has_ends_as_offsets(struct tsm_csv_time_sample *s)
+{
+    const struct tsm_csv_time how = {0};
+    struct tsm_csv_moment m, before = {0};
+    struct tsm_str first = s->all[last_part(s->t)].first;
+    size_t steps = 0, joined = 0;
+    if (first.n < 9 || !memchr(first.p + first.n - 9, '-', 6) || first.p[first.n - 3] != ':')
+        return false;
+    struct tsm_csv_texts times = tsm_csv_texts_of(s, TSM_CSV_NO_COLUMN);
+    for (size_t i = 0; i < times.n; i++) {
+        if (!tsm_csv_take_apart(&how, times.text[i], &m) || !m.has_offset)
+            continue;
+        if (before.has_offset && m.seconds != before.seconds) {
+            steps++;
+            joined += m.offset != before.offset &&
+                      (m.seconds == -before.offset ||
+                       m.seconds + m.offset == before.seconds + before.offset);
+        }
+        before = m;
+    }
+    int64_t length = -before.offset - before.seconds;
+    bool unusual = before.offset % 1800 || before.offset < -12 * 3600;
+    return steps ? 2 * joined > steps : (s->t->nparts || unusual) && length > 0 && length <= 3600;
+}
+
+/* A spreadsheet may give each date a midnight, and keep the clock in the next column. */
+static bool has_idle_midnight(struct tsm_csv_time_sample *s)
+{
+    const struct tsm_csv_table *t = s->t;
+    size_t clock = t->nparts ? t->parts[0] : t->time + 1;
+    if (!t->nparts && (s->csv->opt->time.n || clock == t->ncolumns ||
+                       tsm_str_eq(t->columns[t->time].name, TSM_STR("time")) ||
+                       !tsm_csv_has_only(t->columns[clock].name, CLOCK_WORDS, FILLERS) ||
+                       tsm_csv_is_taken(s, clock)))
+        return false;
+    return has_form(&s->all[clock], TSM_CSV_CLOCK) &&
+           !tsm_str_eq(s->all[clock].first, s->all[clock].last) &&
+           fits(s, t->time, "%v 00:00:00", 0);
+}
+
+/* A date with a clock needs a format only for 10:00-10:15, and for 10:5:3. */
+static const char *format_of_clocks(struct tsm_csv_time_sample *s)
+{
+    const struct tsm_csv_candidate *c = &s->all[last_part(s->t)];
+    if (has_ends_as_offsets(s))
+        return count(c->first.p, c->first.n, ':') > 2 ? "%v %H:%M:%S-%*" : "%v %H:%M-%*";
+    bool unpadded = c->forms[TSM_CSV_NO_TIME] > 1 + c->filled / 20 && s->t->nparts <= 1 &&
+                    fits(s, last_part(s->t), s->t->nparts ? "%H:%M:%S" : "%v %H:%M:%S", 0);
+    return unpadded ? "%v %H:%M:%S" : NULL;
+}
+
+/* 10.3 may be 10:30, so there must be only quarters, or a fraction that cannot be minutes. */
+static bool has_decimal_hours(struct tsm_csv_time_sample *s, size_t column)
+{
+    const struct tsm_csv_texts cells = tsm_csv_texts_of(s, column);
+    bool quarters = cells.n, large = false;
+    struct tsm_csv_moment m;
+    for (size_t i = 0; i < cells.n; i++) {
+        if (!tsm_csv_take_apart(&(struct tsm_csv_time){.format = "%H"}, cells.text[i], &m))
+            return false;
+        quarters &= m.seconds % 900 == 0;
+        large |= m.seconds % 3600 / 36 >= 60;
+    }
+    return quarters || large;
+}
+
+/* "DoY" and hours such as 2.5 may be values, so they are only proposed, in case rows clash. */
+static void propose_further_parts(struct tsm_csv_time_sample *s, struct chain c)
+{
+    struct tsm_csv_table *t = s->t;
+    const size_t nparts = t->nparts;
+    struct tsm_buf out = {0};
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        const struct tsm_str name = t->columns[i].name;
+        const bool day = c.level == YEAR && tsm_csv_is_word(name, "doy") && fits(s, i, "%j", 0);
+        if (day ||
+            (c.level == DAY && tsm_csv_has_only(name, HOURS, FILLERS) && has_decimal_hours(s, i))) {
+            t->parts[t->nparts++] = i;
+            extend(s, &c, day ? "%j" : "%H", day ? DAY : ALL);
+            add_parts(s, &c);
+        }
+    }
+    if (t->nparts == nparts)
+        return;
+    tsm_csv_add_time_columns(t, &out);
+    tsm_csv_add_option(&out, "time-format", tsm_str_of(c.format));
+    t->time_guess = tsm_arena_str(&t->arena, tsm_buf_view(&out));
+    t->nparts = nparts;
+    tsm_buf_release(&out);
+}
+
+int tsm_csv_complete_time(struct tsm_csv_time_sample *s, struct tsm_err *err)
+{
+    struct tsm_csv_table *t = s->t;
+    const struct tsm_csv_candidate *first = &s->all[t->time];
+    struct chain c = {"%v", DAY, true};
+    size_t taken = 0;
+    if (t->times.format || !first->filled) {
+        if (!s->csv->opt->time.n && !first->formatted && !first->forms[TSM_CSV_INSTANT] &&
+            !tsm_str_eq(t->columns[t->time].name, TSM_STR("time")))
+            add_part(s, &c);
+        return TSM_OK;
+    }
+    s->trials = 0;
+    const struct form *f = has_dates(first) ? NULL : form_of(s, t->time);
+    if (f)
+        c = (struct chain){f->format, f->level, f->level == DAY};
+    else if (first->forms[TSM_CSV_INSTANT])
+        c = has_idle_midnight(s) ? (struct chain){"%v 00:00:00", DAY, true}
+                                 : (struct chain){"%v %K", ALL, false};
+    else if (has_form(first, TSM_CSV_TIME_NUMBER) && (t->nparts || first->longest > 8))
+        c.level = NOTHING;
+    while (taken < t->nparts && take_part(s, &c, t->parts[taken]))
+        taken++;
+    if (taken < t->nparts)
+        return tsm_err_set(
+            err, TSM_EUSAGE,
+            "csv: the columns of --time make no time: name them from the year down, or "
+            "say how they are written, with spaces between them, as --time-format '%%d %%m %%Y'");
+    if (!s->csv->opt->time.n)
+        add_parts(s, &c);
+    if ((f || has_dates(first)) && strcmp(c.format, "%v") != 0)
+        t->times.format = strcmp(c.format, "%v %K") == 0 ? format_of_clocks(s) : c.format;
+    if ((f || has_dates(first)) && !s->csv->opt->time.n)
+        propose_further_parts(s, c);
+    return TSM_OK;
+}
+
+/* ---- what to propose ------------------------------------------------------------------------- */
+
+/* The first year that the lines above the table name, else this one. */
+static int likely_year(const struct tsm_csv_time_sample *s)
+{
+    const char *text = s->t->text.p;
+    for (size_t i = 0; i + 4 <= s->t->text.n; i++) {
+        size_t n = strspn(text + i, "0123456789");
+        int64_t year;
+        if (n == 4 && (!i || text[i - 1] != '.') && tsm_parse_int(tsm_str(text + i, n), &year) &&
+            year >= 1970 && year <= tsm_csv_this_year(s))
+            return (int)year;
+        i += n;
+    }
+    return tsm_csv_this_year(s);
+}
+
+/* The options for a time that begins with this column. */
+static const char *propose(struct tsm_csv_time_sample *s, size_t column, struct chain c,
+                           bool yearless)
+{
+    struct tsm_csv_table table = *s->t;
+    struct tsm_csv_time_sample trial = {
+        .csv = s->csv, .t = &table, .rows = s->rows, .nrows = s->nrows, .all = s->all};
+    struct tsm_buf out = {0};
+    table.time = column;
+    table.nparts = 0;
+    add_parts(&trial, &c);
+    tsm_csv_add_time_columns(&table, &out);
+    tsm_csv_add_option(&out, "time-format", tsm_str_of(c.format));
+    if (yearless)
+        tsm_buf_printf(&out, " --first-year %d", likely_year(s));
+    const char *text = tsm_arena_str(&s->arena, tsm_buf_view(&out)).p;
+    tsm_buf_release(&out);
+    tsm_arena_release(&trial.arena);
+    return text;
+}
+
+const char *tsm_csv_guess_format(struct tsm_csv_time_sample *s, size_t column)
+{
+    const char *found = NULL;
+    for (const struct form *f = guesses; f < END(guesses); f++) {
+        if (has_form(&s->all[column], TSM_CSV_TIME_NUMBER) != (f->width > 0) ||
+            (f->names && !tsm_csv_has_word(s->t->columns[column].name, f->names)) ||
+            (found && strchr(f->format, '*')) || !fits(s, column, f->format, f->width))
+            continue;
+        enum level level = f->level                 ? f->level
+                           : strchr(f->format, 'K') ? ALL
+                           : strchr(f->format, 'd') ? DAY
+                                                    : MONTH;
+        const char *options = propose(s, column, (struct chain){f->format, level, false},
+                                      !f->level);
+        found = found ? tsm_arena_printf(&s->arena, "%s or%s", found, options) : options;
+    }
+    return found;
+}
+
+const char *tsm_csv_guess_parts(struct tsm_csv_time_sample *s)
+{
+    for (size_t i = 0; i < s->t->ncolumns; i++)
+        if (tsm_csv_has_only(s->t->columns[i].name, YEARS, FILLERS) && s->all[i].filled)
+            return NULL;
+    for (const struct part *p = parts; p < END(parts); p++)
+        for (size_t i = 0; p->from == YEAR && i < s->t->ncolumns; i++)
+            if (is_named(s, i, p) && fits(s, i, p->format, 0))
+                return propose(s, i, (struct chain){p->format, p->to, false}, true);
+    return NULL;
+}
