@@ -1,8 +1,8 @@
 /*
  * table/reader.h: reads a CSV file into the same batches as line protocol.
  *
- * What the options leave open is decided from a sample, in two steps. table/csv/layout.h finds how the
- * text is cut into rows. This object then finds the time, and a type for each field.
+ * What the options leave open is decided from a sample, in two steps. table/csv/layout.h finds how
+ * the text is cut into rows. This object then finds the time, and a type for each field.
  *
  * Some decisions come later: the type of a column that was empty so far, or of a new measurement,
  * and the columns of a further header. So a piece of text is read in two steps, too. Any thread

@@ -1,4 +1,5 @@
-/* table/columns/known.c: a map from measurement and name. The empty name stands for the measurement. */
+/* table/columns/known.c: a map from measurement and name. The empty name stands for the
+ * measurement. */
 #include "table/columns/known.h"
 
 #include "base/alloc.h"

@@ -1,5 +1,6 @@
-/* table/columns/known.h: the fields and tags that measurements have already. A column of such a name gets
- * the same role and type. Stored rows can be fetched, too, as evidence for table/series/history.h. */
+/* table/columns/known.h: the fields and tags that measurements have already. A column of such a
+ * name gets the same role and type. Stored rows can be fetched, too, as evidence for
+ * table/series/history.h. */
 #ifndef TSM_TABLE_COLUMNS_KNOWN_H
 #define TSM_TABLE_COLUMNS_KNOWN_H
 

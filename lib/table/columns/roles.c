@@ -1,6 +1,7 @@
 /*
- * table/columns/roles.c: which columns are the measurement, tags and fields. The options decide first, then
- * the form of the table, then the names that the measurement has already, and last the rows.
+ * table/columns/roles.c: which columns are the measurement, tags and fields. The options decide
+ * first, then the form of the table, then the names that the measurement has already, and last the
+ * rows.
  */
 #include "base/num.h"
 #include "base/sort.h"

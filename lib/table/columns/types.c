@@ -1,5 +1,6 @@
 /*
- * table/columns/types.c: decides the type and the decimal mark of each field, from a tally of its cells.
+ * table/columns/types.c: decides the type and the decimal mark of each field, from a tally of its
+ * cells.
  *
  * A column has numbers when at least half of its values are. The rest is rejected then, which is
  * better than a string field that no function can use. Words for "no value" count for neither side,

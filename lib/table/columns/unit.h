@@ -1,4 +1,5 @@
-/* table/columns/unit.h: numbers with a unit behind them or a currency before them: 31.25 W, 5%, -$12.50. */
+/* table/columns/unit.h: numbers with a unit behind them or a currency before them: 31.25 W, 5%,
+ * -$12.50. */
 #ifndef TSM_TABLE_COLUMNS_UNIT_H
 #define TSM_TABLE_COLUMNS_UNIT_H
 

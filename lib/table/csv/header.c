@@ -1,4 +1,5 @@
-/* table/csv/header.c: makes the columns of a table, from its header and the annotations above it. */
+/* table/csv/header.c: makes the columns of a table, from its header and the annotations above
+ * it. */
 #include "base/alloc.h"
 #include "table/table.h"
 #include "base/banned.h"

@@ -1,6 +1,7 @@
 /*
- * table/csv/layout.c: cuts the first records by each separator, and takes the one that gives the best
- * table: a header with a name for the time, or above a column of dates, and rows as wide as it.
+ * table/csv/layout.c: cuts the first records by each separator, and takes the one that gives the
+ * best table: a header with a name for the time, or above a column of dates, and rows as wide as
+ * it.
  */
 #include "table/csv/layout.h"
 

@@ -1,4 +1,5 @@
-/* table/csv/layout.h: finds how a file is written: encoding, line end, separator, and the header. */
+/* table/csv/layout.h: finds how a file is written: encoding, line end, separator, and the
+ * header. */
 #ifndef TSM_TABLE_CSV_LAYOUT_H
 #define TSM_TABLE_CSV_LAYOUT_H
 

@@ -1,6 +1,6 @@
-/* table/csv/odd.c: classifies irregular lines below the header: short and long rows, totals, comments and
- * footers. An irregularity is accepted if it is a convention of the program that wrote the file. A
- * line that could also result from damage is rejected. */
+/* table/csv/odd.c: classifies irregular lines below the header: short and long rows, totals,
+ * comments and footers. An irregularity is accepted if it is a convention of the program that wrote
+ * the file. A line that could also result from damage is rejected. */
 #include <inttypes.h>
 
 #include "base/alloc.h"

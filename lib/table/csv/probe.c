@@ -1,6 +1,6 @@
-/* table/csv/probe.c: reads rows beyond the sample, because the sample of a file that is sorted by series
- * may contain only the first series. To bound the cost, a large file is read in windows that are
- * spread over it. */
+/* table/csv/probe.c: reads rows beyond the sample, because the sample of a file that is sorted by
+ * series may contain only the first series. To bound the cost, a large file is read in windows that
+ * are spread over it. */
 #include <errno.h>
 #include <unistd.h>
 

@@ -1,4 +1,5 @@
-/* table/csv/record.c: every byte is looked at a bounded number of times, whatever the quotes are. */
+/* table/csv/record.c: every byte is looked at a bounded number of times, whatever the quotes
+ * are. */
 #include "table/csv/record.h"
 
 #include "format/line.h"

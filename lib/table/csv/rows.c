@@ -1,5 +1,5 @@
-/* table/csv/rows.c: rows into points. A point's raw key has its tag columns in order, so that rows of the
- * same series have the same key. */
+/* table/csv/rows.c: rows into points. A point's raw key has its tag columns in order, so that rows
+ * of the same series have the same key. */
 #include "base/alloc.h"
 #include "format/line_exact.h"
 #include "format/line_fit.h"

@@ -1,5 +1,5 @@
-/* table/csv/sums.c: detects a last row of totals that has a time, and so can be recognized only by its
- * numbers. The row is skipped only if it would also overwrite the first or the previous row. */
+/* table/csv/sums.c: detects a last row of totals that has a time, and so can be recognized only by
+ * its numbers. The row is skipped only if it would also overwrite the first or the previous row. */
 #include <math.h>
 
 #include "table/columns/number.h"

@@ -12,7 +12,8 @@
     "id uuid name symbol ticker station device sensor host hostname serial mac site location " \
     "room node meter city country region metric target base latitude longitude lat lon"
 
-/* Other texts, such as a status, may change between downloads, and as tags would double the rows. */
+/* Other texts, such as a status, may change between downloads, and as tags would double the
+ * rows. */
 #define KINDS                                                                                    \
     "area category channel code key kind label labels measurement metric parameter source tags " \
     "type "                                                                                      \

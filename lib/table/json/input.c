@@ -1,5 +1,5 @@
-/* table/json/input.c: cuts the input into documents. Lines that are one point, or no JSON at all, are
- * copied, so that the reader of lines can reject them as they were. */
+/* table/json/input.c: cuts the input into documents. Lines that are one point, or no JSON at all,
+ * are copied, so that the reader of lines can reject them as they were. */
 #include "table/json/input.h"
 
 #include <inttypes.h>

@@ -1,4 +1,5 @@
-/* table/json/shape.c: tells whether a node of a document is a table, and how its rows are laid out. */
+/* table/json/shape.c: tells whether a node of a document is a table, and how its rows are laid
+ * out. */
 #include "table/json/document_impl.h"
 #include "base/banned.h"
 

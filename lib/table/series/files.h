@@ -1,4 +1,5 @@
-/* table/series/files.h: keeps the files of a run apart by a tag, or reports that they replace each other. */
+/* table/series/files.h: keeps the files of a run apart by a tag, or reports that they replace each
+ * other. */
 #ifndef TSM_TABLE_SERIES_FILES_H
 #define TSM_TABLE_SERIES_FILES_H
 

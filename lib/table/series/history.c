@@ -1,4 +1,5 @@
-/* table/series/history.c: runs the comparisons with stored rows, and advises on the files that follow. */
+/* table/series/history.c: runs the comparisons with stored rows, and advises on the files that
+ * follow. */
 #include "table/series/history.h"
 
 #include "base/time.h"

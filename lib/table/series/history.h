@@ -1,6 +1,6 @@
 /*
- * table/series/history.h: compares a file with the rows that its measurement has already, so that a table
- * which is loaded in several files is read alike in all of them.
+ * table/series/history.h: compares a file with the rows that its measurement has already, so that a
+ * table which is loaded in several files is read alike in all of them.
  *
  * No settings are stored. The evidence is a bounded number of stored rows, which are fetched only
  * when the file leaves a doubt, and a summary of the earlier files of the same run. Without

@@ -1,5 +1,5 @@
-/* table/series/history_scale.c: finds numbers that would be stored on another scale than earlier ones, such
- * as 1.039 after 950, or 1.2 kW after 950 W. It compares orders of magnitude. */
+/* table/series/history_scale.c: finds numbers that would be stored on another scale than earlier
+ * ones, such as 1.039 after 950, or 1.2 kW after 950 W. It compares orders of magnitude. */
 #include <math.h>
 
 #include "base/time.h"

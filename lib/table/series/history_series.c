@@ -1,5 +1,5 @@
-/* table/series/history_series.c: tells the file of another source from a corrected file. Both overwrite
- * stored rows, but only the first has another constant label and mostly other numbers. */
+/* table/series/history_series.c: tells the file of another source from a corrected file. Both
+ * overwrite stored rows, but only the first has another constant label and mostly other numbers. */
 #include "base/alloc.h"
 #include "base/time.h"
 #include "table/series/history.h"

@@ -1,7 +1,7 @@
-/* table/series/keys.c: finds the columns that distinguish rows with the same time. The search starts with
- * all columns that might name a series. Then it drops each, the least likely first, if the rows
- * stay distinct without it. So host and disk win over a message that differs in every row, and a
- * constant status is never chosen. */
+/* table/series/keys.c: finds the columns that distinguish rows with the same time. The search
+ * starts with all columns that might name a series. Then it drops each, the least likely first, if
+ * the rows stay distinct without it. So host and disk win over a message that differs in every row,
+ * and a constant status is never chosen. */
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "base/time.h"

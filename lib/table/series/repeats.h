@@ -1,6 +1,6 @@
 /*
- * table/series/repeats.h: finds rows that replace values of an earlier row: they have the same series and
- * time, and a field in common.
+ * table/series/repeats.h: finds rows that replace values of an earlier row: they have the same
+ * series and time, and a field in common.
  *
  * A row that is later or earlier than all others of its series repeats none, nor does one in the
  * gap that such a row has left. As long as all are so, rows are only listed. The first other one

@@ -1,6 +1,6 @@
 /*
- * table/series/series.h: keeps different rows of one time from replacing each other. Two rows clash if they
- * have the same series and time, and different values in a field.
+ * table/series/series.h: keeps different rows of one time from replacing each other. Two rows clash
+ * if they have the same series and time, and different values in a field.
  *
  * Clashes in the sample make tags of the columns that name the series, or else stop the load. Later
  * ones make it fail at its end. Neither happens where options or annotations define the series.

@@ -1,4 +1,5 @@
-/* table/time/time_column.c: which columns have the time of a row; leads the decisions about them. */
+/* table/time/time_column.c: which columns have the time of a row; leads the decisions about
+ * them. */
 #include "table/time/time_sample.h"
 #include "base/banned.h"
 

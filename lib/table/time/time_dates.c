@@ -1,6 +1,7 @@
-/* table/time/time_dates.c: decides the order of day, month and year, and the century of short years. An
- * order must make all dates valid. Among several such orders, the right one keeps adjacent rows
- * closest in time: 23:00 is followed by the next day, not by the next month or year. */
+/* table/time/time_dates.c: decides the order of day, month and year, and the century of short
+ * years. An order must make all dates valid. Among several such orders, the right one keeps
+ * adjacent rows closest in time: 23:00 is followed by the next day, not by the next month or
+ * year. */
 #include <stdlib.h>
 
 #include "base/time.h"

@@ -1,6 +1,6 @@
-/* table/time/time_parts.c: detects times that need a format, or span several columns. Formats are tried on
- * the cells of the sample. Each reaches some precision, such as the day, and a column with a
- * fitting name and cells adds the finer parts. --time and --time-format can express every
+/* table/time/time_parts.c: detects times that need a format, or span several columns. Formats are
+ * tried on the cells of the sample. Each reaches some precision, such as the day, and a column with
+ * a fitting name and cells adds the finer parts. --time and --time-format can express every
  * result. */
 #include "base/num.h"
 #include "base/time.h"

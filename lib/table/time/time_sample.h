@@ -1,5 +1,5 @@
-/* table/time/time_sample.h: declares the steps that detect a table's times from a sample of its rows. They
- * decide the time columns first, then the format, and then the time zone. */
+/* table/time/time_sample.h: declares the steps that detect a table's times from a sample of its
+ * rows. They decide the time columns first, then the format, and then the time zone. */
 #ifndef TSM_TABLE_TIME_TIME_SAMPLE_H
 #define TSM_TABLE_TIME_TIME_SAMPLE_H
 

@@ -1,6 +1,7 @@
-/* table/time/time_zone.c: finds the zone that a file states for times without an offset. In order of
- * precedence, it uses the time column's name or the unit below it, a column of zones, and the lines
- * above the header. If a zone is unreadable or only mentioned, the user is asked for an option. */
+/* table/time/time_zone.c: finds the zone that a file states for times without an offset. In order
+ * of precedence, it uses the time column's name or the unit below it, a column of zones, and the
+ * lines above the header. If a zone is unreadable or only mentioned, the user is asked for an
+ * option. */
 #include <math.h>
 
 #include "base/num.h"

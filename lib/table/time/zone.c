@@ -1,4 +1,5 @@
-/* table/time/zone.c: parses offsets, abbreviations and names of time zones, and caches the results. */
+/* table/time/zone.c: parses offsets, abbreviations and names of time zones, and caches the
+ * results. */
 #include "table/time/zone.h"
 
 #include <pthread.h>
