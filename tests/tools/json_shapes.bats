@@ -49,7 +49,7 @@ gives() {
 
 @test "rows keep what tells their series apart" {
     gives '[{"rows":[[A,1]],"id":7},{"rows":[[A,2]],"id":8}]' 'm,id=7 value=1 A' 'm,id=8 value=2 A'
-    gives '{"x":[{"ts":A,"v":1}],"y":[{"ts":B,"v":2}]}' 'm,key=x v=1 A' 'm,key=y v=2 B'
+    gives '{"x":[{"ts":A,"v":1}],"y":[{"ts":B,"v":2}]}' 'm,table=x v=1 A' 'm,table=y v=2 B'
     gives '{"list":[{"ts":A,"id":1}],"id":"x"}' 'm id=1,id_="x" A'
     gives '[{"name":"x","time":A}]' 'm name="x" A'
     gives '[{"meta":{"id":"x","updated":B},"time":[A],"q":[{"v":[1]}]}]' 'm,meta_id=x q_v=1 A'
@@ -200,4 +200,29 @@ is_stored() {
     echo '{"date":"2024-02-23","hour":2,"kwh":2}' >m.json
     run -2 tsm-ingest -d data -b d m.json
     [[ $output == *'--time date,hour'* ]]
+}
+
+@test "documents of other sources stay apart, and repeated downloads count once" {
+    for source in 1,a 2,b 2,c; do
+        document '{"latitude":'${source%,*}',"request_id":"'${source#*,}'","updated":"2024-01-01",
+            "r":[{"ts":A,"room":"x","v":1},{"ts":A,"room":"y","v":2},
+                 {"ts":B,"room":"x","v":4},{"ts":B,"room":"y","v":8}]}'
+        tsm-ingest -d data -b d m.json
+        cat m.json >>all.json
+    done
+    [ "$(tsm-query -d data -b d -f line 'SELECT sum(v) FROM m')" = 'm sum=30 0' ]
+    [ "$(tsm-query -f line 'SELECT sum(v) FROM "all"' all.json)" = 'all sum=30 0' ]
+}
+
+@test "several like tables are announced, and a serial number is kept and is no time" {
+    document '{"w":[[A,1],[B,2]],"wh":[[A,4],[B,8]]}'
+    run -0 tsm-query -f line 'SELECT sum(value) FROM m GROUP BY table' m.json
+    [[ $output == *'GROUP BY table'*'m,table=w sum=3 0'*'m,table=wh sum=12 0' ]]
+    gives '{"4711":[[A,1],[B,2]]}' 'm,table=4711 value=1 A' 'm,table=4711 value=2 B'
+    gives '{"380016531035":{"A":1,"B":2}}' 'm 380016531035=1 A' 'm 380016531035=2 B'
+}
+
+@test "a page of one row has that row's time, and a reading with a short list is one point" {
+    gives '{"modelRunDate":"2024-01-01","r":[{"ts":A,"v":1}]}' 'm v=1 A'
+    gives '{"ts":A,"s":[1,2,3,4,5]}' 'm s_0=1,s_1=2,s_2=3,s_3=4,s_4=5 A'
 }

@@ -8,9 +8,12 @@
 #include "base/banned.h"
 
 #define ANY TSM_STR("*")
-#define IDENTIFIERS                                                                            \
-    "id uuid name symbol ticker station device sensor host hostname serial mac site location " \
-    "room node meter city country region metric target base latitude longitude lat lon"
+/* These words name the source of a document, while an id may be new in each download. */
+#define SOURCES                                                                                   \
+    "symbol ticker station device sensor host hostname serial mac site location room node meter " \
+    "city country region latitude longitude lat lon"
+#define IDENTIFIERS SOURCES " id uuid name metric target base"
+#define OF_REQUEST "request trace correlation generationtime"
 
 /* Other texts, such as a status, may change between downloads, and as tags would double the
  * rows. */
@@ -70,7 +73,7 @@ static void find_tables(struct walk *w, node n, node parent, bool in_row)
         if (!is_nested(c))
             continue;
         if (n.kind == '{')
-            w->at.keys[w->at.n++] = c.key;
+            w->at.keys[w->at.n++] = is_index(c.key) ? ANY : c.key; /* such as a serial number */
         if (n.kind == '{' && !memchr(c.key.p, '\'', c.key.n))
             tsm_buf_printf(&w->jq, "[\"%.*s\"]?", ALL(c.key));
         else
@@ -113,6 +116,8 @@ static void add_labels(struct walk *w, node n, struct tsm_str prefix, bool repea
         w->zone = n;
     const bool identifies = tsm_csv_has_word(key, IDENTIFIERS) ||
                             (key.n > 2 && memcmp(key.p + key.n - 2, "Id", 2) == 0);
+    const bool tag = repeated ? identifies || (n.kind == '"' && tsm_csv_has_word(n.key, KINDS))
+                              : tsm_csv_has_only(n.key, SOURCES, "id name meta metadata coord");
     if (tsm_csv_is_listed(opt->tags, n.key) || tsm_csv_is_listed(opt->fields, n.key) ||
         tsm_csv_is_listed(opt->types, n.key) || tsm_csv_is_listed(opt->time, n.key) ||
         (opt->measurement_column && tsm_str_eq(opt->measurement, n.key)))
@@ -120,9 +125,9 @@ static void add_labels(struct walk *w, node n, struct tsm_str prefix, bool repea
     else if ((identifies ||
               ((repeated || w->s->place == TSM_JSON_MESSAGE) && !tsm_json_is_time(n.text))) &&
              n.key.n && n.text.n <= LONGEST_LABEL && !tsm_csv_time_name(n.key) &&
-             !tsm_csv_has_word(prefix, "units") && !memmem(n.text.p, n.text.n, "\\n", 2))
-        w->labels[w->nlabels++] = (struct label){
-            n, repeated && (identifies || (n.kind == '"' && tsm_csv_has_word(n.key, KINDS)))};
+             !tsm_csv_has_word(key, OF_REQUEST) && !tsm_csv_has_word(prefix, "units") &&
+             !memmem(n.text.p, n.text.n, "\\n", 2))
+        w->labels[w->nlabels++] = (struct label){n, tag};
     else
         tsm_json_leave_out(w, n.key);
 }
@@ -172,7 +177,7 @@ static void write_tables(struct walk *w, node n, node parent, size_t depth, bool
         w->nlabels = labels;
         if (any)
             w->labels[w->nlabels++] = (struct label){
-                {.kind = '"', .key = TSM_STR("key"), .text = c.key}, true};
+                {.kind = '"', .key = TSM_STR("table"), .text = c.key}, true};
         if (n.kind == '[' ? is_nested(c) : leads_on(p, depth, c))
             write_tables(w, c, n, depth + (n.kind == '{'), repeated || any || n.kind == '[');
         else if (n.kind == '[')
@@ -244,8 +249,14 @@ static bool stays_point(struct walk *w, node root)
     if (now || (given.n && !s->timed && has_name(root, tsm_csv_take_until(&given, ','))) ||
         (batch && root.text.n < TSM_LINE_MAX))
         return true;
-    if (w->npaths && (batch || !s->timed))
+    if (w->npaths && (batch || !s->timed || (s->indented && w->several_rows)))
         return false;
+    if (s->place == TSM_JSON_ALONE && w->npaths == 1 && !w->several_rows &&
+        !get(root, "time timestamp ts date dt").kind)
+        return false; /* a page of one row, with the time when it was made */
+    if (!w->npaths && w->untimed < 3 && get(root, "time timestamp ts").kind &&
+        !tsm_json_holds_list(root, LONG))
+        return true;
     if (!w->several_rows && !tsm_json_holds_list(root, s->timed ? 3 : 2))
         return true;
     if (s->place == TSM_JSON_UNKNOWN)
@@ -298,12 +309,25 @@ static void write_document(struct walk *w, node root)
          (!root.text.n || w->s->opt->time.n || w->s->opt->times.format)))
         write_tables(w, root, (node){0}, 0, false);
     w->paths[0] = found;
-    const char *cause = w->rc == TSM_EPARSE  ? "the rows hold long lists, which would become fields"
-                        : w->rc || w->tables ? NULL
-                        : rows.n             ? "there are no rows at the path of --rows"
-                        : w->npaths          ? "the JSON has several tables"
-                                             : "the JSON has no rows with a time in each";
-    if (cause)
+    for (size_t i = 0; !rows.n && found.tables > 1 && i < found.n; i++) {
+        if (!tsm_str_eq(found.keys[i], ANY))
+            continue;
+        tsm_buf_printf(w->s->warning,
+                       "%sseveral tables are read: GROUP BY table tells them apart, "
+                       "and a key for the * in%s chooses one",
+                       w->s->warning->len ? "; " : "", rows_options(w));
+        break;
+    }
+    const char *cause = w->rc || w->tables ? NULL
+                        : rows.n           ? "there are no rows at the path of --rows"
+                        : w->npaths        ? "the JSON has several tables"
+                                           : "the JSON has no rows with a time in each";
+    if (w->rc == TSM_EPARSE)
+        REFUSE(w,
+               "the rows hold long lists; if each row is one point with numbered fields, give%s; "
+               "else list the elements by jq -c '%s', and add a time to each",
+               rows_options(w), tsm_buf_cstr(&w->advice));
+    else if (cause)
         REFUSE(w, "%s: give%s, or convert it by jq -c '%s'", cause,
                w->npaths          ? rows_options(w)
                : root.kind == '[' ? " --time"

@@ -85,6 +85,7 @@ static int convert(struct tsm_json_input *in, struct tsm_buf *out)
     struct tsm_buf warning = {0};
     struct tsm_json_shape s = {.opt = in->opt, .rows = &in->rows, .warning = &warning};
     const bool line = !in->breaks && !in->large;
+    s.indented = !line;
     if (in->documents || (in->lines && line) || tsm_str_trim(unread(in)).n)
         s.place = TSM_JSON_MESSAGE;
     else if (in->ended || unread(in).n > TSM_LINE_MAX)

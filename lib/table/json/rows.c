@@ -80,7 +80,7 @@ static void end_row(struct walk *w)
 /* Adds the key of a row. A small number only counts the rows. */
 static void put_index(struct walk *w, node index, bool dated, bool counter)
 {
-    index.key = !dated              ? TSM_STR("key")
+    index.key = !dated              ? TSM_STR("entry")
                 : index.text.n == 4 ? TSM_STR("year")
                 : index.text.n == 6 || digits(index.text) == 8 || index.text.n == 7
                     ? TSM_STR("date")

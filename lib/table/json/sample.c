@@ -43,14 +43,17 @@ struct tsm_str tsm_jsonl_measurement(struct tsm_csv *csv, const struct tsm_jsonl
     return *from ? (*from)->text : opt->measurement.n ? opt->measurement : csv->context.stem;
 }
 
-static bool deserves_column(const struct tsm_csv_options *opt, const struct tsm_csv_table *t,
+static bool deserves_column(const struct tsm_csv *csv, const struct tsm_csv_table *t,
                             const struct tsm_jsonl_member *m)
 {
+    const struct tsm_csv_options *opt = csv->opt;
     if (t->ncolumns == 2 * (size_t)COLUMNS || !tsm_csv_trim(m->text).n ||
         tsm_csv_column(t, m->name))
         return false;
     if (tsm_csv_is_listed(opt->time, m->name) || tsm_str_eq(opt->zone_column, m->name))
         return true;
+    if (m->section == TSM_JSONL_TAGS) /* A document's rows may need further tags. */
+        return csv->context.document && t->guessed && !tsm_csv_resembles_time(m->text);
     /* A clock that counts from the boot can look like seconds since 1970. */
     return m->section == TSM_JSONL_TOP && !tsm_csv_has_word(m->name, "monotonic") &&
            (t->ncolumns < COLUMNS || tsm_csv_time_name(m->name));
@@ -65,19 +68,21 @@ static bool add_columns(struct tsm_csv *csv, struct tsm_csv_table *t,
     bool deeper = false;
     if (measurement.n > TSM_KEY_MAX)
         return false;
-    t->guessed &= o->n == o->names[TSM_JSONL_TOP].used;
+    t->guessed &= csv->context.document ? !o->names[TSM_JSONL_FIELDS].used
+                                        : o->n == o->names[TSM_JSONL_TOP].used;
     for (size_t i = 0; i < o->n; i++) {
         const struct tsm_jsonl_member *m = &o->members[i];
         deeper |= m->depth > depth;
-        if (m->depth != depth || !deserves_column(csv->opt, t, m))
+        if (m->depth != depth || !deserves_column(csv, t, m))
             continue;
         const unsigned known = tsm_csv_known_get(csv->context.known, measurement, m->name);
         const struct tsm_str name = tsm_arena_str(&t->arena, m->name);
         t->columns[t->ncolumns] = (struct tsm_csv_column){
             .name = name,
-            .role = m == from                    ? TSM_CSV_MEASUREMENT
-                    : known == TSM_CSV_KNOWN_TAG ? TSM_CSV_TAG
-                                                 : TSM_CSV_FIELD,
+            .role = m == from ? TSM_CSV_MEASUREMENT
+                    : known == TSM_CSV_KNOWN_TAG || (t->guessed && m->section == TSM_JSONL_TAGS)
+                        ? TSM_CSV_TAG
+                        : TSM_CSV_FIELD,
             .type = TSM_NONE,
             .bit = UINT64_C(1) << t->ncolumns % 64,
             .listed = tsm_csv_is_listed(csv->opt->types, name),

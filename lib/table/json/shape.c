@@ -143,7 +143,7 @@ enum shape tsm_json_shape_of(const struct walk *w, node n, node parent, bool for
         return NONE;
     if (n.kind == '[' || !seen)
         return timed && !arrays && 2 * timed >= seen ? OBJECTS : NONE;
-    if (dated == seen)
+    if (dated == seen && !tsm_json_is_time(inner.key))
         return KEYED;
     if (is_frame(w, n, forced))
         return FRAME;
