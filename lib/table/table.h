@@ -95,7 +95,10 @@ struct tsm_csv_table {
     struct tsm_csv_time times;
     struct tsm_str time_guess; /* options that would give the rows their whole time */
     bool times_known;
-    bool arrivals; /* a row may have an empty time, and gets that of its arrival */
+    bool arrivals;    /* a row may have an empty time, and gets that of its arrival */
+    bool intervals;   /* the time is the start of an interval, whose end has a column, too */
+    bool dates_only;  /* the times are dates, and nothing tells the unit of a number among them */
+    bool counts_time; /* each row arrives a nanosecond after the last, so it replaces none */
     size_t measurement_column, tags_column, name_column, value_column;
     struct tsm_str measurement, measurement_key; /* without such a column; the second is escaped */
     struct tsm_csv_tag {
@@ -110,9 +113,6 @@ struct tsm_csv_table {
     uint64_t cleared; /* the last line of the rows that were compared cell by cell */
     bool *changed;    /* for each column: a row that clashes has another label than the sample */
     const char *number_tag; /* for duplicates; NULL: they replace each other */
-    bool intervals;         /* the time is the start of an interval, whose end has a column, too */
-    bool dates_only;  /* the times are dates, and nothing tells the unit of a number among them */
-    bool counts_time; /* each row arrives a nanosecond after the last, so it replaces none */
 
     /* For each measurement (and field name) that was met: the kind of each column, or NULL. */
     struct tsm_map groups;
@@ -162,11 +162,11 @@ struct tsm_csv {
     bool quoted_commas;          /* also although commas separate the cells */
     unsigned nulls_seen;         /* a bit for each of the usual words */
     struct tsm_csv_odd_lines odd[TSM_CSV_ODD_KINDS];
+    struct tsm_buf preface; /* annotations of the header that is awaited */
     bool told_of_sentinel;
     bool awaits_header;
-    struct tsm_buf preface; /* annotations of the header that is awaited */
-    unsigned hints;
     bool failed; /* TSM_CSV_FAILURE was told */
+    unsigned hints;
     struct tsm_csv_hour hour;
     bool told_of_rounding, told_of_skipped;
     bool told_of_hour, in_hour; /* the second: the last point is in it */
