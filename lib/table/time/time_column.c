@@ -298,7 +298,10 @@ static bool inherit(struct tsm_csv_table *t, const struct tsm_csv_table *before)
     t->time = time;
     t->nparts = before->nparts;
     t->zone_column = zone;
+    const char *given = t->times.format;
     t->times = before->times;
+    if (t->times.format && t->times.format != given) /* it may be freed with the former table */
+        t->times.format = tsm_arena_str(&t->arena, tsm_str_of(t->times.format)).p;
     t->dates_only = before->dates_only;
     return true;
 }
