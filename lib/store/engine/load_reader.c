@@ -218,7 +218,7 @@ static int read_more(struct tsm_load_reader *r, struct tsm_buf *text, size_t max
         }
         size_t before = text->len;
         const int ms = text->len > start ? SILENCE_MS : WAIT_MS;
-        bool waiting;
+        bool waiting = false;
         int rc = (r->json.opt ? read_json : read_text)(r, text, max - (text->len - start), ms,
                                                        &waiting, eof, err);
         note_text(r, text, before);

@@ -714,7 +714,7 @@ static int read_line(struct tsm_jsonl *j, struct tsm_str text)
         const size_t nfields = out->nfields;
         const bool recent = j->recent;
         j->nundo = 0;
-        j->object = &line.objects[i];
+        j->object = line.objects + i;
         if ((i > 0 || detect_late(j, text) == TSM_OK) && read_object(j, text) == TSM_OK)
             continue;
         if (j->loss.code != TSM_EUSAGE)
