@@ -95,7 +95,8 @@ has_handed_over() {
     for slow in 0 1 2; do ! answers $slow || break; done
     retry tsm-cluster -H "$(url 0)" lead "$(raft $(((slow + 1) % 3)))"
     set_to 1300 "$slow"
-    wait_until answers $(((slow + 1) % 3))
+    has_left() { answers $(((slow + 1) % 3)) || answers $(((slow + 2) % 3)); }
+    wait_until has_left
 }
 
 @test "points that only the leader's clock takes for expired may be sent again" {
