@@ -208,3 +208,10 @@ asks() {
     ingest
     [ "$(tsm-query -f csv --no-header 'SELECT v FROM m' | cut -d, -f2 | xargs)" = '1 2 3 4 5 6' ]
 }
+
+@test "a log whose column 'build' has dates with clocks keeps those times" {
+    cd "$BATS_TEST_TMPDIR"
+    printf '%s\n' build,v 2024-01-01T10:00:00Z,1 2024-01-02T10:00:00Z,2 >log.csv
+    run -0 tsm-query -q -f line 'SELECT v FROM log' log.csv
+    [ "${lines[*]}" = 'log v=1 1704103200000000000 log v=2 1704189600000000000' ]
+}

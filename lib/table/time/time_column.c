@@ -167,7 +167,10 @@ static void choose(struct tsm_csv_time_sample *s)
         struct tsm_csv_candidate *c = &s->all[i];
         /* A CSV file often has the rows of one date, so only its names count. */
         const bool varies = !s->csv->json || c->formatted || !tsm_str_eq(c->first, c->last);
-        if (!t->columns[i].annotated && tsm_csv_is_version(t->columns[i].name, c->first, varies))
+        const bool log = !s->csv->json && tsm_csv_mostly(c, c->forms[TSM_CSV_INSTANT]) &&
+                         tsm_csv_is_word(t->columns[i].name, "build");
+        if (!log && !t->columns[i].annotated &&
+            tsm_csv_is_version(t->columns[i].name, c->first, varies))
             *c = (struct tsm_csv_candidate){0};
         int m = yields_to_date(s, i) ? 1 : merit(t, i, c);
         /* A key that few objects have yields to the time of the others. */
