@@ -173,7 +173,8 @@ layers() {
     git grep -nE '^#include "[a-z/]+/[a-z0-9_]+\.h"' -- 'lib/*.c' 'lib/*.h' | awk -F'[:"]' '
         function folder(path) {
             sub("/[^/]*$", "", path)
-            if (path ~ "^(table/|query/exec/|net/http/|cluster/(inventory|recovery|health|cardinality)$)") sub("/[^/]*$", "", path)
+            if (path ~ "^(table/|query/exec/|net/http/|cluster/(inventory|recovery|health|cardinality)$)")
+                sub("/[^/]*$", "", path)
             return path
         }
         BEGIN {
@@ -196,7 +197,8 @@ layers() {
 no_circles() {
     local folder source
     [ -d "$BUILD/lib" ] || { echo "nothing is built in $BUILD" && return 1; }
-    for folder in lib/{base,codec,table,backup,result,net,proxy,cluster,ship,move,cli,query} cmd/*; do
+    for folder in lib/{base,codec,table,backup,result,net,proxy,cluster,ship,move,cli,query} \
+        cmd/*; do
         for source in $(git ls-files "$folder/*.c"); do
             nm "$BUILD/${source%.c}.o" | awk -v file="$source" 'NF > 1 {print file, $(NF - 1), $NF}'
         done | awk '

@@ -12,7 +12,8 @@ setup() {
 # has a null, which is not stored. With STEP 1 its key changes, so that no line is like another.
 write_lines() {
     awk -v key="$1" -v step="$2" 'BEGIN {
-        n = split("v=1e999|v=9007199254740993|v=null|v=\"7\"|v=\"N/A\"|v=\"x\"|v=true|v=-999|v=1,|" \
+        n = split("v=1e999|v=9007199254740993|v=null|v=\"7\"|v=\"N/A\"|v=\"x\"|" \
+            "v=true|v=-999|v=1,|" \
             "v=1.5|v=1700000999|s=5|s=\"\"|s=\"a\\n\\u00e9\"|s=\"2023-11-15T00:00:00Z\"|" \
             "s=\"\\ud800\"|h=\"\"|h=\"a b\"|h=\"a\\\\\"|m=\"\"|m=\"new\"|t=17|t=1e99|" \
             "v=1} \"x|v=1}{\"v\":2|v={\"a\":1|v=\"open|" \
