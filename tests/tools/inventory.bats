@@ -253,6 +253,49 @@ two_served_files() {
     whole 1000
 }
 
+# cut_between OUTCOME INTENT: the journal after a power cut that has torn the line with OUTCOME, and
+# has kept the last line with INTENT as its end.
+cut_between() {
+    local last
+    last=$(grep -n " $2" "$journal" | tail -n 1 | cut -d: -f1)
+    sed -i -e "/ $1/s/^./#/" -e "${last}q" "$journal"
+    grep '^#' "$journal"
+}
+
+@test "a removal whose record is torn is no loss if the next compaction was only announced" {
+    two_files
+    tsm-compact -q -d data --cold 0s
+    ingest 500
+    cp -a "$shard" before
+    tsm-compact -q -d data --cold 0s
+    rm -r "$shard" && mv before "$shard"
+    cut_between "drop:${first##*/}" write:
+    tsm-compact -q -d data --cold 0s
+    whole 2000
+}
+
+@test "a removal whose record is torn is no loss if a flush with its name was only announced" {
+    ingest 0
+    query 'DELETE FROM m WHERE time < 1000s'
+    ingest 0
+    rm "$first"
+    cut_between "drop:${first##*/}" "flush:${first##*/}"
+    tsm-inspect verify data
+    ingest 0
+    whole 1000
+}
+
+@test "a file whose record is torn stays listed if its removal was only announced" {
+    two_files
+    cp -a "$shard" before
+    query 'DELETE FROM m WHERE time >= 1000s'
+    rm -r "$shard" && mv before "$shard"
+    cut_between "flushed:${second##*/}" "remove:${second##*/}"
+    query 'DELETE FROM m WHERE time < 10s'
+    grep " recovery add:${second##*/}" "$journal" # no adoption, which a member of a group refuses
+    whole 1990
+}
+
 unhealthy() {
     curl -s "http://127.0.0.1:$http/health" | grep 'the file is missing'
 }

@@ -146,13 +146,6 @@ static void end_pending(struct tsm_inventory *v, const char *name)
         v->pending[p - v->pending] = v->pending[--v->npending];
 }
 
-static void add_pending(struct tsm_inventory *v, const char *name, enum tsm_inventory_verb verb)
-{
-    end_pending(v, name);
-    TSM_GROW(v->pending, v->npending + 1, v->cappending);
-    v->pending[v->npending++] = (struct tsm_pending_file){.name = name, .verb = verb};
-}
-
 static void list_file(struct tsm_inventory *v, const struct tsm_listed_file *f)
 {
     size_t at = place_of(v, f->name, strlen(f->name));
@@ -189,6 +182,24 @@ static void unlist_file(struct tsm_inventory *v, const char *name)
         return;
     take_out(v, tsm_inventory_tombstone(v, name));
     forget_missed(v, name);
+}
+
+/* A power cut can tear the outcome of an edit, and keep the next intent for the same file. */
+static void add_pending(struct tsm_inventory *v, const char *name, enum tsm_inventory_verb verb)
+{
+    const struct tsm_pending_file *p = tsm_inventory_pending(v, name);
+    bool removes = verb == TSM_INVENTORY_REMOVE;
+    bool reverses_torn_edit = p && p->skipped.n && (p->verb == TSM_INVENTORY_REMOVE) != removes;
+    if (reverses_torn_edit && !removes)
+        unlist_file(v, name);
+    end_pending(v, name);
+    TSM_GROW(v->pending, v->npending + 1, v->cappending);
+    v->pending[v->npending++] = (struct tsm_pending_file){
+        .name = name,
+        .verb = verb,
+        .version = v->version,
+        .unrecorded = reverses_torn_edit && removes,
+    };
 }
 
 /* ---- items ----------------------------------------------------------------------------------- */

@@ -45,7 +45,9 @@ enum tsm_inventory_verb { TSM_INVENTORY_FLUSH, TSM_INVENTORY_WRITE, TSM_INVENTOR
 struct tsm_pending_file {
     const char *name;
     enum tsm_inventory_verb verb;
-    struct tsm_str skipped; /* the first invalid line after the intent to write, or empty */
+    uint64_t version;       /* the inventory's version before the line with the intent */
+    struct tsm_str skipped; /* the first invalid line after the intent, or empty */
+    bool unrecorded;        /* True if the file is to be removed, and its own record is torn. */
 };
 
 /* A delete that could not be applied to a damaged file. */

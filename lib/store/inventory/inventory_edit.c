@@ -320,11 +320,13 @@ static bool is_there(struct tsm_inventory *v, const char *name)
     return tsm_fs_exists(v->fs, tsm_inventory_path(v, name));
 }
 
-/* Whether a data file that was to take the place of others has not arrived. */
-static bool lacks_output(struct tsm_inventory *v)
+/* Whether a data file that was to take the place of the removed one has not arrived. A file that
+ * was announced after the removal belongs to a later edit. */
+static bool lacks_output(struct tsm_inventory *v, const struct tsm_pending_file *removed)
 {
     for (size_t i = 0; i < v->npending; i++)
         if (v->pending[i].verb == TSM_INVENTORY_WRITE &&
+            v->pending[i].version <= removed->version &&
             !tsm_inventory_is_tombstone(v->pending[i].name) && !is_there(v, v->pending[i].name))
             return true;
     return false;
@@ -332,7 +334,7 @@ static bool lacks_output(struct tsm_inventory *v)
 
 /* A file that cannot be read is listed without a digest: it must not keep out its own repair. */
 static int put_outcome(struct tsm_inventory *v, struct tsm_buf *items,
-                       const struct tsm_pending_file *p, bool lacking, struct tsm_err *err)
+                       const struct tsm_pending_file *p, bool external, struct tsm_err *err)
 {
     struct tsm_fs_stat st = {0};
     bool there;
@@ -341,9 +343,9 @@ static int put_outcome(struct tsm_inventory *v, struct tsm_buf *items,
         return rc;
     bool orphan = tsm_inventory_is_tombstone(p->name) && !tsm_inventory_data_file(v, p->name) &&
                   !is_there(v, tsm_inventory_sibling(v, p->name, ".tsm"));
-    if (p->verb == TSM_INVENTORY_REMOVE && !there && !lacking)
+    if (p->verb == TSM_INVENTORY_REMOVE && !there && (external || !lacks_output(v, p)))
         tsm_buf_printf(items, " drop:%s", p->name);
-    else if (p->verb == TSM_INVENTORY_REMOVE || !there || orphan)
+    else if ((p->verb == TSM_INVENTORY_REMOVE && !p->unrecorded) || !there || orphan)
         tsm_buf_printf(items, " cancel:%s", p->name);
     else if (put_found(v, items, p->name, NULL) != TSM_OK)
         tsm_inventory_put_file(items, "add",
@@ -357,10 +359,9 @@ static int recover_locked(const struct tsm_fs *fs, const char *folder, bool exte
     struct tsm_inventory v;
     struct tsm_buf items = {0};
     int rc = tsm_inventory_check_as(fs, folder, external, &v, err);
-    bool lacking = lacks_output(&v) && !external;
     put_notes(&v, &items);
     for (size_t i = 0; i < v.npending && rc == TSM_OK; i++)
-        rc = put_outcome(&v, &items, &v.pending[i], lacking, err);
+        rc = put_outcome(&v, &items, &v.pending[i], external, err);
     tsm_buf_str(&items, tsm_buf_view(&v.adoption));
     if (rc == TSM_OK && items.len) /* the journal must not be ahead of the disk */
         rc = tsm_fs_sync_dir(fs, folder, err);

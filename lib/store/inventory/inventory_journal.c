@@ -135,7 +135,7 @@ static void skip_line(struct tsm_inventory *v, struct tsm_str line)
 {
     line = tsm_arena_str(&v->arena, line);
     for (size_t i = 0; i < v->npending; i++)
-        if (!v->pending[i].skipped.n && v->pending[i].verb != TSM_INVENTORY_REMOVE)
+        if (!v->pending[i].skipped.n)
             v->pending[i].skipped = line;
 }
 
@@ -163,7 +163,7 @@ static void list_lost_files(struct tsm_inventory *v)
     for (size_t i = v->npending; i-- > 0;) {
         const struct tsm_pending_file *p = &v->pending[i];
         struct tsm_fs_stat st;
-        if (!p->skipped.n ||
+        if (!p->skipped.n || p->verb == TSM_INVENTORY_REMOVE ||
             v->fs->stat(v->fs->ctx, tsm_inventory_path(v, p->name), &st) != -ENOENT)
             continue;
         const char *record = find_record(v, p->skipped, p->name);
