@@ -6,7 +6,8 @@
  *
  * --faults: failures of a random call instead of cuts. --every: COUNT runs are done again and
  * again, each time with a call STEP further on failing, in four ways: EIO or ENOSPC, once or for
- * good. --keep: DIR/SEED.log tells what a run that failed did, DIR/SEED is its directory: what
+ * good. The steps grow after call 2,000.
+ * --keep: DIR/SEED.log tells what a run that failed did, DIR/SEED is its directory: what
  * depends on the order of threads does not come again by its seed. Workers are processes, so that
  * one which crashes or hangs is a failure with a seed like any other. Prints the figures and the
  * seeds that failed; exits 1 when there are some. SEED=N RUNS=1 build/unit/test_power repeats one
@@ -77,11 +78,19 @@ static bool run(struct worker *w, struct power_run_options opt)
     return ok;
 }
 
+/* The time for failing every call is quadratic in a run's length, so late calls are sampled. */
+static long step_at(long call)
+{
+    enum { ALL_CALLS = 2000 };
+    long part = 1 + call / ALL_CALLS;
+    return every * part * part;
+}
+
 /* The same run with each call failing, in turn, until it ends before the failure comes. */
 static void run_every(struct worker *w)
 {
     for (int way = 0; way < 4; way++) {
-        for (long at = 1; w->failed < FAILURES_MAX; at += every) {
+        for (long at = 1; w->failed < FAILURES_MAX; at += step_at(at)) {
             unsigned long before = w->figures.faults;
             struct power_run_options opt = {.seed = w->seed,
                                             .lives = 2,
