@@ -292,12 +292,15 @@ class Derivation:
         apart = len(select.calls) == len(items(select.columns)) and not select.fill
         if apart and int(select.slimit or 0):
             return arranged(overlaid(parts), select)  # SLIMIT chooses anew in each shard
-        keys, parts = set(map(key_of, parts)), []
-        for key in keys:
+        pieces, parts = parts, []
+        for key in set(map(key_of, pieces)):
             tags = key[1] if select.inner else (("_name", key[0]), *key[1])
             where = ["%s = %s" % (quote(k), literal(v)) for k, v in tags]
             one = select.but(where=joined(" AND ", select.where, *where), slimit="", soffset="")
-            parts += [s for s in ask(self.server, one).get("series", []) if key_of(s) == key]
+            found = [s for s in ask(self.server, one).get("series", []) if key_of(s) == key]
+            if not found and apart:  # over a subquery, tag = '' does not select a missing tag
+                found = overlaid([s for s in pieces if key_of(s) == key])
+            parts += found
         return arranged(parts, whole)
 
     def large_mean(self, select, plain):
