@@ -771,3 +771,21 @@ doubling() {
         [ "${lines[1]##*,}" = 2 ]
     done
 }
+
+@test "percentile() and mode() answer as if a subquery's undefined values were absent" {
+    local data=$BATS_TEST_TMPDIR/roots
+    awk 'BEGIN { for (i = 1; i <= 600; i++) print "m v=" (i % 7 ? i * i % 101 : -1), i }' |
+        tsm-ingest -q -d "$data" -b d --precision s
+    roots() {
+        tsm-query -d "$data" -b d -f csv "SELECT $1 FROM (SELECT sqrt(v) AS r FROM m $2)
+            WHERE time >= 0 AND time < 600s $3"
+    }
+    for columns in 'percentile(r, 10)' 'percentile(r, 50), percentile(r, 90)' 'mode(r)' 'median(r)'; do
+        for interval in '' 'GROUP BY time(1m)'; do
+            expected=$(roots "$columns" 'WHERE v >= 0' "$interval")
+            [ "$(roots "$columns" '' "$interval")" = "$expected" ]
+        done
+    done
+    run roots 'percentile(r, 50), median(r), mode(r), count(r)' 'WHERE v < 0'
+    [[ ${lines[1]} == *,,,,85 ]]
+}

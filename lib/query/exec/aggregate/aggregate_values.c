@@ -58,19 +58,17 @@ static double as_float(enum tsm_type type, union tsm_num v)
     return type == TSM_FLOAT ? v.f : type == TSM_INTEGER ? (double)v.i : (double)v.u;
 }
 
-/* A NaN, such as a subquery's stddev() of one value, has no place in the order, and is left out. */
-static union tsm_num median(union tsm_num *v, size_t all, enum tsm_type type)
+/* A NaN, such as a subquery's stddev() of one value, has no place in the order. The functions that
+ * sort leave it out, unless the interval has nothing else. */
+static bool is_sortable(const struct values *g, union tsm_num v)
 {
-    union tsm_num out = {.f = NAN};
-    size_t n = type == TSM_FLOAT ? 0 : all;
-    for (size_t i = n; i < all; i++)
-        if (!isnan(v[i].f))
-            v[n++] = v[i];
-    if (!n)
-        return out;
+    return g->k->c->type != TSM_FLOAT || !isnan(v.f);
+}
+
+static union tsm_num median(union tsm_num *v, size_t n, enum tsm_type type)
+{
     tsm_select_value(v, n, n / 2, type);
-    union tsm_num hi = v[n / 2];
-    out.f = as_float(type, hi);
+    union tsm_num hi = v[n / 2], out = {.f = as_float(type, hi)};
     if (n % 2)
         return out;
     union tsm_num lo = v[0];
@@ -308,12 +306,24 @@ static void order_strictly(struct values *g, struct tsm_row_ref *refs, size_t n)
     }
 }
 
+/* Moves the sortable values of [from, to) to its start, and returns their end. */
+static size_t keep_sortable(struct values *g, size_t from, size_t to)
+{
+    size_t end = from;
+    for (size_t i = from; i < to; i++)
+        if (is_sortable(g, value_at(g, g->order[i])))
+            g->order[end++] = g->order[i];
+    return end > from ? end : to;
+}
+
 /* Computes one interval. It has the values [from, to) in order. */
 static void reduce_run(struct values *g, int64_t window, size_t from, size_t to)
 {
     struct tsm_agg_reducer *k = g->k;
     enum tsm_function fn = k->c->fn;
     int64_t t = tsm_agg_shown_time(k, window);
+    if (!g->origins && tsm_function_row(fn)->sorts) /* stored series have no NaN */
+        to = keep_sortable(g, from, to);
     size_t n = to - from, at = 0;
     if (tsm_agg_is_distinct(k->c)) {
         reduce_distinct(g, t, from, to);
@@ -355,11 +365,12 @@ static void reduce_untimed(struct values *g)
     struct tsm_agg_reducer *k = g->k;
     union tsm_num *v = tsm_realloc_array(NULL, g->n, sizeof *v), out;
     size_t n = 0, at;
-    for (size_t i = 0; i < g->nparts; i++) {
-        if (g->parts[i].n)
-            memcpy(v + n, g->parts[i].v, g->parts[i].n * sizeof *v);
-        n += g->parts[i].n;
-    }
+    for (const struct tsm_agg_part *p = g->parts; p < g->parts + g->nparts; p++)
+        for (size_t i = 0; i < p->n; i++)
+            if (is_sortable(g, p->v[i]))
+                v[n++] = p->v[i];
+    for (bool none = !n; none && n < g->n; n++)
+        v[n].f = NAN;
     int64_t t = tsm_agg_shown_time(k, TSM_TIME_MIN);
     if (k->c->fn == TSM_FN_MEDIAN) {
         tsm_agg_add_result(k, t, median(v, n, k->c->type), NULL);
@@ -622,12 +633,17 @@ static void release_values(struct values *g)
     tsm_free(g->parts);
 }
 
-/* Finds a few values of an interval from which the function makes the same result as from all n,
+/* Finds a few values of an interval from which the function makes the same result as from all,
  * and puts them first. Returns their number. */
-static size_t choose_deciding(const struct values *g, struct tsm_value_item *a, size_t n)
+static size_t choose_deciding(const struct values *g, struct tsm_value_item *a, size_t all)
 {
     const struct tsm_agg_call *c = g->k->c;
     double percentile = c->call->percentile;
+    size_t n = 0;
+    for (size_t i = 0; i < all; i++)
+        if (is_sortable(g, a[i].v))
+            a[n++] = a[i];
+    n = n ? n : all;
     size_t at = n / 2;
     if (n < 2 || (c->fn == TSM_FN_PERCENTILE && percentile > 100))
         return n;
@@ -638,9 +654,6 @@ static size_t choose_deciding(const struct values *g, struct tsm_value_item *a, 
     if (c->fn == TSM_FN_PERCENTILE && !tsm_percentile_at(n, percentile, &at))
         return 1; /* nor is there one of a single value */
     if (c->fn == TSM_FN_MEDIAN) {
-        for (size_t i = 0; c->type == TSM_FLOAT && i < n; i++)
-            if (isnan(a[i].v.f))
-                return n; /* see median() */
         tsm_sort_values(a, n, c->type, g->k->r->plan->control);
         a[0] = a[n % 2 ? at : at - 1];
         a[1] = a[at];
