@@ -76,6 +76,12 @@ def equal(a, b):
     return type(a) is type(b) and a == b
 
 
+def zero_signs(result):
+    """What equal() overlooks: whether each zero of a result is 0 or -0."""
+    return [math.copysign(1, value) for series in result.get("series", [])
+            for row in series.get("values", []) for value in row if value == 0]
+
+
 def apply(server, step, slot=2**63):
     """influxd 1.6.7 drops or misplaces points of a batch for overlapping shards. So a request only
     has the points of one slot of time, in which no shard begins or ends."""
@@ -466,6 +472,9 @@ def underivable(text, split, sharded):
                 return "LIMIT or OFFSET in a subquery"
             if depth and re.search(r"\b(stddev|sqrt|asin|acos|ln|log\d*|pow)\(", s.columns):
                 return "undefined values"
+            if depth and re.search(r"% \(?[fg]\b", s.columns) and any(
+                    {*outer.calls} & {"median", "percentile", "mode"} for outer in levels[:depth]):
+                return "undefined values"  # the remainder of a division by 0
             if changes and s.interval and any(30 * UNITS["m"] % (nanoseconds(part) or 1)
                                               for part in s.interval.split(",")):
                 return "overlap, offset in a time zone"
@@ -524,6 +533,11 @@ class Question:
                 *(NEGATIVE_ZERO.sub(b"0", body) for _, body in (self.theirs, ours))):
             return "zeros"
         results = json.loads(ours[1])["results"]
+        if len(self.statements) == 1 and same(
+                *(NEGATIVE_ZERO.sub(b"0", body) for _, body in (self.theirs, ours))):
+            signs = zero_signs(load(ours[1])["results"][0])
+            return next((rule for rule, r in self.results(self.text) if zero_signs(r) == signs
+                         and equal(results, [dict(r, statement_id=0)])), None)
         theirs = json.loads(self.theirs[1])["results"] if self.theirs[1].startswith(b"{") else []
         if len(results) != len(self.statements):
             return None
