@@ -29,6 +29,7 @@ ORDER_FREE = {"count", "sum", "mean", "median", "spread", "stddev"}
 CHANGING_ZONES = {"America/New_York", "Europe/Berlin", "Australia/Lord_Howe"}
 FIELD = re.compile(r'(?<!\\)([ ,]\w)=("(\\.|[^"])*"|[^, ]+)')
 NEGATIVE_ZERO = re.compile(rb"(?<=,)-0(?=[,\]])")
+ROUNDED_ZERO = re.compile(rb"(?<=,)-?\d(\.\d+)?e-1[5-9](?=[,\]])")
 with open(os.path.join(os.path.dirname(__file__), "known.txt"), encoding="utf-8") as listed:
     NAMED = {(line[13:-1], line[:12]) for line in listed if line[0] not in "#\n"}
 
@@ -532,6 +533,8 @@ class Question:
         if re.search(r"(percentile|median|mode)\(", self.text) and same(
                 *(NEGATIVE_ZERO.sub(b"0", body) for _, body in (self.theirs, ours))):
             return "zeros"
+        if "mean(" in self.text and same(ROUNDED_ZERO.sub(b"0", self.theirs[1]), ours[1]):
+            return "sums"  # no relative tolerance covers influxd's rounding of an exact 0
         results = json.loads(ours[1])["results"]
         if len(self.statements) == 1 and same(
                 *(NEGATIVE_ZERO.sub(b"0", body) for _, body in (self.theirs, ours))):
