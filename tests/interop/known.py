@@ -240,7 +240,7 @@ class Derivation:
             "abs": self.absolute, "subqueries": self.subquery,
             "a first interval that begins earlier": self.first_interval,
             "integral-order": self.series_by_series, "descending": self.descending,
-            "means of large integers": self.large_mean}
+            "means of large integers": self.large_mean, "fill in a raw subquery": self.raw_fill}
         for title, rule in rules.items():
             found = rule(select, plain)
             if found is not None:
@@ -314,6 +314,18 @@ class Derivation:
         if select.source != "uns" or "mean(u)" not in select.columns:
             return None
         return ask(self.server, str(select).replace("mean(u)", "mean(u::float)"))
+
+    def raw_fill(self, select, plain):
+        """The number of fill() does not enter the boolean field b or the string field s."""
+        inner = select.inner
+        if select.calls or not inner or inner.calls or not re.search(r"\d", inner.fill):
+            return None
+        found = copy.deepcopy(plain)
+        for s in found.get("series", []):
+            for row in s["values"]:
+                row[:] = [None if column in ("b", "s") and type(value) in (int, float) else value
+                          for column, value in zip(s["columns"], row, strict=True)]
+        return found
 
     def store(self, parts):
         """Writes series to a new database, and returns them as a source. The tag ~ keeps rows of
