@@ -510,6 +510,8 @@ def underivable(text, split, sharded):
                 return "integral-order"
             if "stddev" in s.calls and re.search("%|pow|exp|sin|cos|tan|floor|ceil", s.columns):
                 return "stddev"  # its last digits are magnified
+            if re.search(r"% \(*(mean|sum)\(", s.columns):
+                return "sums"  # a remainder magnifies the last digits of its divisor
             if s.interval and "percentile" in s.calls and len(s.calls) > 1:
                 return "percentile"
     return None
