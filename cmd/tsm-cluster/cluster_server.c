@@ -114,7 +114,9 @@ static void try_server(struct search *s, struct tsm_str url, const char *address
     there.common.host = tsm_arena_str(&s->c->common.texts, url).p;
     int rc = tsm_cluster_look_at_all(&there, addressee, timeout, &status, &err);
     if (rc == TSM_OK && s->group && strcmp(s->group, tsm_cluster_text(status, "group")) != 0)
-        rc = tsm_err_set(&err, TSM_EBUSY, "%s is not of the proxy's group", there.common.host);
+        rc = tsm_err_set(&err, TSM_EBUSY, "%s %s", there.common.host,
+                         s->group[0] ? "is not of the proxy's group"
+                                     : "is not used while the proxy cannot reach its group");
     int rank = rc == TSM_OK ? rank_of(s, status, addressee) + tsm_cluster_has_majority(status)
                : rc == TSM_EBUSY || rc == TSM_EUNKNOWN ? NO_ANSWER
                                                        : REFUSES;
@@ -168,7 +170,8 @@ static int try_map(struct search *s, const struct tsm_meta *m, const json_t *sta
         return TSM_OK;
     if (own && own != map.keeper && !tsm_group_by_id(&map, own))
         map.ngroups = 0; /* A restored node may still have the addresses of the original. */
-    if (!own && !map.cluster && strcmp(tsm_cluster_text(only, "state"), "unknown") != 0)
+    /* A proxy that has just started lists no group, and then one whose state is unknown. */
+    if (!own && !map.cluster && only && strcmp(tsm_cluster_text(only, "state"), "unknown") != 0)
         s->group = tsm_cluster_text(only, "group");
     if (!own && !map.cluster) /* by this id the proxy knows a group without a map */
         map.cluster = m->cluster_id;

@@ -93,6 +93,21 @@ ROWS=(
     kill -CONT "${pids[1]}"
 }
 
+@test "a backup works through a proxy that has just started" {
+    start_node 0
+    ready 0
+    must 0 'CREATE DATABASE x'
+    put 204 0 '' 'm v=1 1'
+    for round in 1 2 3; do
+        start_proxy 1
+        ready 1
+        host=$(url 1) via backup "saved$round"
+        run -0 tsm-query -d "saved$round" -b x -f line 'SELECT v FROM m'
+        [ "$output" = 'm v=1 1000000000' ]
+        stop 1
+    done
+}
+
 @test "status names a node whose --map has only retired addresses" {
     take_ports 4
     start_node 0 --map "$(url 0)" --role meta
