@@ -1,12 +1,13 @@
 """Writes, deletes, policies and compaction."""
 
 import json
+import re
 import time
 from datetime import UTC, datetime
 
 from checks import check_queries, check_site
 from machine import wait_for
-from model import expect, parse, split_series
+from model import Difference, expect, parse, split_series
 from points import DATABASES, DAY, DAYS, POLICIES, SECOND, WEEKS, batch
 from registry import POINTS, operation
 from sites import files
@@ -153,6 +154,16 @@ def load_json_files(w, rng):
     return True
 
 
+def send_delete(w, text, db):
+    """A member that cannot read an inventory says so, but must still carry the delete out."""
+    try:
+        w.site.query(text, db)
+    except Difference as difference:
+        postponed = r"/meta/inventory/.*input/output error; it is tried again until it succeeds"
+        if not (w.damaged and re.search(postponed, str(difference))):
+            raise
+
+
 @operation(POINTS, early=True, cluster=True)
 def delete(w, rng):
     key = some_key(w, rng)
@@ -165,7 +176,8 @@ def delete(w, rng):
             ("FROM /./", f"AND host = '{tags['host']}'", lambda _, t: t["host"] == tags["host"]),
         )
     )
-    w.site.query(f"DELETE {source} WHERE time >= {key.time} AND time < {end} {condition}", key.db)
+    text = f"DELETE {source} WHERE time >= {key.time} AND time < {end} {condition}"
+    send_delete(w, text, key.db)
     return w.model.remove(
         lambda k: k.db == key.db and key.time <= k.time < end and matches(*split_series(k.series))
     )
@@ -237,7 +249,7 @@ def drop_field(w, rng, store=store):
 def drop_series(w, rng):
     key = some_key(w, rng)
     host = split_series(key.series)[1]["host"]
-    w.site.query(f"DROP SERIES WHERE host = '{host}'", key.db)
+    send_delete(w, f"DROP SERIES WHERE host = '{host}'", key.db)
     return w.model.remove(lambda k: k.db == key.db and split_series(k.series)[1]["host"] == host)
 
 
