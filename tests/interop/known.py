@@ -409,6 +409,9 @@ def for_select(reference, text):
         if "iterator type" not in result.get("error", ""):
             break
         yield "types", result
+    if select.inner and "iterator type" in result.get("error", "") and not ask(
+            reference.server, text.replace("integral(", "spread(")):
+        yield "invalid columns", {}
     for twin in [False, True] if reference.world else [False]:
         server = reference.twin(flat=False) if twin else reference.server
         for stepwise in range(text.count("(SELECT ") + 1):
