@@ -201,6 +201,12 @@ def overlaid(parts):
     return found.values()
 
 
+def only_column(parts, at):
+    """The rows that have a value in that column, with null in the others."""
+    return [dict(s, values=[[v if i in (0, at) else None for i, v in enumerate(row)]
+                            for row in s["values"] if row[at] is not None]) for s in parts]
+
+
 def named_like(result, model):
     if "series" in model:
         for series in result.get("series", []):
@@ -292,10 +298,12 @@ class Derivation:
         whole = select.but(limit="", offset="")
         parts = ask(self.server, whole).get("series", [])
         if len(select.calls) == 1:  # a wildcard makes several columns of it, which may come apart
-            several = parts and len(parts[0]["columns"]) > 2
-            uncut = not select.interval and not select.offset  # LIMIT counts each column's rows
-            return arranged(overlaid(parts) if several else parts,
-                            whole if several and uncut else select)
+            width = len(parts[0]["columns"]) if parts else 0
+            if width <= 2:
+                return arranged(parts, select)
+            cut = [s for at in range(1, width)  # LIMIT counts each column's rows
+                   for s in arranged(only_column(parts, at), select).get("series", [])]
+            return arranged(overlaid(cut), whole)
         apart = len(select.calls) == len(items(select.columns)) and not select.fill
         if apart and int(select.slimit or 0):
             return arranged(overlaid(parts), select)  # SLIMIT chooses anew in each shard
@@ -515,7 +523,8 @@ def underivable(text, split, sharded):
                 return "stddev"  # its last digits are magnified
             if re.search(r"% \(*(mean|sum)\(", s.columns):
                 return "sums"  # a remainder magnifies the last digits of its divisor
-            if s.interval and "percentile" in s.calls and len(s.calls) > 1:
+            if s.interval and "percentile" in s.calls and (
+                    len(s.calls) > 1 or re.search(r"\([*/]", s.columns)):
                 return "percentile"
     return None
 
