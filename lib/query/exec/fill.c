@@ -127,8 +127,8 @@ void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
         if (!c->descending)
             /* intervals before the first point are not filled in */
             s->window = s->lasts.n ? s->lasts.t[0] : in->n ? in->t[0] : high;
-        else
-            s->last = INT64_MAX; /* nor are those after the last one */
+        else /* the oldest points may give no result, but still have a value to carry */
+            s->last = call->call->lasts && s->lasts.n ? s->lasts.t[s->lasts.n - 1] : INT64_MAX;
     }
     s->zone_offset = tsm_zone_offset(c->stmt->location, s->window);
 }
