@@ -313,7 +313,7 @@ class Derivation:
             where = ["%s = %s" % (quote(k), literal(v)) for k, v in tags]
             one = select.but(where=joined(" AND ", select.where, *where), slimit="", soffset="")
             found = [s for s in ask(self.server, one).get("series", []) if key_of(s) == key]
-            if not found and apart:  # over a subquery, tag = '' does not select a missing tag
+            if not found:  # over a subquery, tag = '' does not select a missing tag
                 found = overlaid([s for s in pieces if key_of(s) == key])
             parts += found
         return arranged(parts, whole)
