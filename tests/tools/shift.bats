@@ -85,6 +85,13 @@ hours() {
     gives "$SUM $(within 2024-03-30 2024-04-01) GROUP BY time(1d) shift(1mo)" ''
 }
 
+@test "a range ends with its month, also if the next one lacks its first hour" {
+    printf 'm v=%s\n' '1 2023-11-15' '2 2023-12-01 03:30' | put # 00:30 in Paraguay
+    local zone="tz('America/Asuncion')"
+    run -0 ask "$SUM $(within 2023-09-01 2023-10-01) GROUP BY time(1mo) shift(-2mo) $zone"
+    [ "$output" = 2023-09-01T00:00:00-04:00,1 ]
+}
+
 @test "whole days keep the local time where the clocks change" {
     put <<END
 m v=1 2024-10-26 23:00

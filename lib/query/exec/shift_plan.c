@@ -56,9 +56,9 @@ static int64_t stored_border(const struct tsm_shift *s, int64_t t)
 static int64_t stored_end(const struct tsm_shift *s, int64_t last)
 {
     int64_t end = stored_border(s, last + 1);
-    bool sums = s->rows == TSM_SHIFT_TOTALS ||
-                (s->rows == TSM_SHIFT_INTERVALS && s->shown_grid.months.length);
-    if (!sums || last > TSM_TIME_MAX - 2 * TSM_SEC)
+    bool in_month = s->rows == TSM_SHIFT_INTERVALS && s->shown_grid.months.length &&
+                    tsm_window_at(&s->shown_grid, last).end > last + 1;
+    if ((s->rows != TSM_SHIFT_TOTALS && !in_month) || last > TSM_TIME_MAX - 2 * TSM_SEC)
         return end;
     /* Clients end a month in its last second. That must not cost the earlier month whole days. */
     int64_t whole = stored_border(s, last + 1 + TSM_SEC - tsm_floor_mod(last + 1, TSM_SEC));
