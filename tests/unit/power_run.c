@@ -335,7 +335,7 @@ static bool reopen(struct run *r)
 static bool delete (struct run *r)
 {
     struct tsm_err err;
-    if (r->has_failed_write)
+    if (r->has_failed_write || (r->is_fenced && !is_down(r)))
         return true;
     if (!r->wal && !r->served && !flush(r)) /* nobody but the writer knows what is in its memory */
         return false;
