@@ -151,6 +151,27 @@ END
         '2024-02-03,1 2024-02-02,1 2024-02-01,'
 }
 
+@test "a function looks back to the top() of a subquery's whole interval" {
+    printf 'm w=%s\n' '8 2024-01-02' '9 2024-01-03' '1 2024-01-31' '20 2024-02-05' | put
+    local from="FROM (SELECT top(w, 2) AS w FROM m GROUP BY time(1mo))
+        WHERE time >= '2024-02-01' AND time < '2024-03-01'"
+    gives "SELECT difference(w) $from" 2024-02-05,11
+    gives "SELECT increase(w) $from GROUP BY time(1mo)" 2024-02-01,11
+}
+
+@test "the order of several subqueries' rows does not decide a tie of mode()" {
+    printf 'm,h=%s\n' 'a w=1 2024-02-01' 'a w=1 2024-02-02' 'a w=2 2024-02-03' \
+        'b w=2 2024-02-01' 'b w=3 2024-02-02' | put
+    local daily='SELECT max(w) AS w FROM m WHERE h =' from order
+    local a="($daily 'a' GROUP BY time(1d))" b="($daily 'b' GROUP BY time(1d))"
+    for from in "$a, $b" "$b, $a"; do
+        for order in ASC DESC; do
+            gives "SELECT mode(w) FROM $from WHERE time >= '2024-02-01' AND time < '2024-03-01'
+                GROUP BY time(1mo) ORDER BY time $order" m,2024-02-01,2
+        done
+    done
+}
+
 @test "shards before the duration are not opened" {
     readings | put
     local files=(data/data/x/autogen/1/*.tsm)

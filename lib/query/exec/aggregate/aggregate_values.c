@@ -281,11 +281,13 @@ static void reduce_best(struct values *g, size_t from, size_t to)
     tsm_agg_best_release(&best);
 }
 
-static int compare_values(const void *x, const void *y, void *ctx)
+static int compare_points(const void *x, const void *y, void *ctx)
 {
     const struct values *g = ctx;
-    union tsm_num a = value_at(g, *(const struct tsm_row_ref *)x),
-                  b = value_at(g, *(const struct tsm_row_ref *)y);
+    const struct tsm_row_ref *p = x, *q = y;
+    if (time_at(g, *p) != time_at(g, *q))
+        return time_at(g, *p) < time_at(g, *q) ? -1 : 1;
+    union tsm_num a = value_at(g, *p), b = value_at(g, *q);
     return tsm_num_less(g->k->c->type, a, b) ? -1 : tsm_num_less(g->k->c->type, b, a);
 }
 
@@ -298,11 +300,17 @@ static void order_strictly(struct values *g, struct tsm_row_ref *refs, size_t n)
         refs[n - 1 - i] = refs[i];
         refs[i] = other;
     }
+    for (size_t i = 1; i < n; i++) {
+        if (time_at(g, refs[i]) < time_at(g, refs[i - 1])) { /* the rows of several subqueries */
+            qsort_r(refs, n, sizeof *refs, compare_points, g);
+            return;
+        }
+    }
     for (size_t i = 0, end; i < n; i = end) {
         for (end = i + 1; end < n && time_at(g, refs[end]) == time_at(g, refs[i]);)
             end++;
         if (end - i > 1)
-            qsort_r(refs + i, end - i, sizeof *refs, compare_values, g);
+            qsort_r(refs + i, end - i, sizeof *refs, compare_points, g);
     }
 }
 

@@ -87,9 +87,12 @@ bool tsm_has_own_times(const struct tsm_run *r)
     return false;
 }
 
-static bool may_search(const struct tsm_run *r)
+/* Nested searches would multiply. And a range that begins at a point of top() cuts its interval,
+ * which then gives other points. */
+static bool defeats_search(const struct tsm_run *r)
 {
-    return r->c->looks_back && tsm_compiled_nests(r->c);
+    return (r->c->looks_back && tsm_compiled_nests(r->c)) ||
+           (r->c->interval && tsm_has_own_times(r));
 }
 
 /* ---- the search ------------------------------------------------------------------------------ */
@@ -193,7 +196,7 @@ static int list_groups(struct tsm_run *r, tsm_select_fn *select, const struct ts
 static int search(struct tsm_run *r, tsm_select_fn *select, struct tsm_str field,
                   enum tsm_data_type type, int64_t *from, struct tsm_err *err)
 {
-    if (*from <= TSM_TIME_MIN || any_below(r, may_search)) { /* nested searches would multiply */
+    if (*from <= TSM_TIME_MIN || any_below(r, defeats_search)) {
         *from = TSM_TIME_MIN;
         return TSM_OK;
     }
