@@ -170,13 +170,16 @@ def totals(k):
 
 def clauses(k):
     """HAVING and ORDER BY change no value"""
+    k.steady = k.chance(0.5)
     s = k.statement()
     rows = k.ask(s, times := k.range(s))
     k.equal([r for r in rows if (r.values[0] or 0) > 0.3],
             k.ask(s.but(tail="HAVING c0 > 0.3"), times))
     k.shuffled(rows, k.ask(s.but(tail="ORDER BY c0 DESC, time DESC"), times))
     if s.fill:  # a function that is not shown may add groups
-        groups, more = {(r.tags, r.part) for r in rows}, s.but(tail=f"ORDER BY {k.call(s)}")
+        # One that looks back starts the subqueries earlier, which only a steady statement hides.
+        key = k.call(s) if k.steady else f"median({k.choice(s.fields())})"
+        groups, more = {(r.tags, r.part) for r in rows}, s.but(tail=f"ORDER BY {key}")
         k.alike(rows, [r for r in k.ask(more, times) if (r.tags, r.part) in groups])
 
 
@@ -224,7 +227,10 @@ def types(k):
     s = s.everywhere(lambda x: x if x.subqueries() else x.but(sources=("m",)))
     changed = s.everywhere(lambda x: x if x.subqueries() else x.but(
         sources=("changed",), where=(*x.where, "h != 'z'")))
-    k.alike(k.ask(s, times := k.range(s)), k.ask(changed, times, k.store()))
+    times = k.range(s)
+    while "shift(" in str(s) and times[1] < g.FIRST + 100 * g.DAY:
+        times = k.range(s)  # without a shard of its own, a range has the types of earlier ones
+    k.alike(k.ask(s, times), k.ask(changed, times, k.store()))
 
 
 OF_FORMS = {law.__name__: law for law in (*laws_values.OF_FORMS, using, types)}
