@@ -159,6 +159,15 @@ END
     gives "SELECT increase(w) $from GROUP BY time(1mo)" 2024-02-01,11
 }
 
+@test "a transform ignores the earlier rows of its neighbour, also below a subquery's bound" {
+    printf 'm w=%s\n' '4 2024-02-16' | put
+    local beside from="FROM (SELECT max(w) AS w FROM m WHERE time >= '2024-02-15' GROUP BY time(1mo))
+        WHERE time >= '2024-02-05' AND time < '2024-03-01' GROUP BY time(1d) fill(carry) LIMIT 1"
+    for beside in 'median(w) * 0' 'derivative(percentile(w, 30))'; do
+        gives "SELECT elapsed(median(w), 1h), $beside $from" 2024-02-05,24,0
+    done
+}
+
 @test "the order of several subqueries' rows does not decide a tie of mode()" {
     printf 'm,h=%s\n' 'a w=1 2024-02-01' 'a w=1 2024-02-02' 'a w=2 2024-02-03' \
         'b w=2 2024-02-01' 'b w=3 2024-02-02' | put

@@ -471,8 +471,9 @@ static bool has_other_rows(const struct tsm_run *r, const struct tsm_run *source
     if (call->meter || (!r->c->interval && !r->c->strict))
         return false;
     int64_t start = source->c->shift ? source->c->shown_tmin : source->c->tmin;
-    return source->before != call->before ||
-           (call->has_from && call->from < r->c->tmin && start < call->from);
+    /* The interval that has the subquery's own lower bound may begin long before it. */
+    bool earlier = start < call->from || source->c->own_tmin > TSM_TIME_MIN;
+    return source->before != call->before || (call->has_from && call->from < r->c->tmin && earlier);
 }
 
 /* Takes the rows [from, to), which are of one group. */
