@@ -58,7 +58,7 @@ def before(k):
 
 def whole(k):
     """a whole interval does not depend on the start and end of the range"""
-    k.steady = True
+    k.steady, k.ties = True, False
     s = k.statement()
     everything = k.ask(s, (k.choice([None, g.FIRST - 150 * g.DAY]), g.END + 200 * g.DAY))
     for start, end in k.range(s), k.range(s, (1, 40)):
@@ -70,7 +70,7 @@ def whole(k):
 
 def into(k):
     """INTO stores interval by interval what one query gives"""
-    k.steady = True
+    k.steady, k.ties = True, False
     s = k.statement("intervals")
     cuts, name = [k.range(s)[0]], f"target..t{k.getrandbits(64)}"
     for _ in range(4):

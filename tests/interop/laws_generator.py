@@ -389,6 +389,10 @@ class Draw(random.Random):
             return Select((), (inner, other))
         return Select((), (inner,))
 
+    def may_fill(self, s):
+        """By default count() is filled with 0, which knows only the series of the range."""
+        return not self.steady or "count" not in str(s.columns)
+
     def select(self, depth, tags, kind=None, interval=None, timed=False):
         """timed: a date_part() further out needs rows with times."""
         s = self.unshifted(depth, tags, kind, interval, timed)
@@ -420,10 +424,9 @@ class Draw(random.Random):
         s = s.but(columns=tuple(self.call(s) for _ in range(count)))
         if s.interval and not s.join and self.chance(0.2):
             s = s.but(sources=tuple(  # a subquery inherits the intervals
-                x.but(interval=None, fill="") if x in s.subqueries() else x
+                x.but(interval=None, fill="") if x in s.subqueries() and self.may_fill(x) else x
                 for x in s.sources))
-        # By default count() is filled with 0, which knows only the series of the range.
-        fills = ["none", "carry"] + [""] * (not self.steady or "count" not in str(s.columns))
+        fills = ["none", "carry"] + [""] * self.may_fill(s)
         fills += [self.choice(OLD_FILLS) if self.forward else "7"] * (not self.steady)
         return s.but(fill=self.choice(fills) if s.interval else "")
 
