@@ -159,6 +159,13 @@ END
     gives "SELECT increase(w) $from GROUP BY time(1mo)" 2024-02-01,11
 }
 
+@test "a function looks back to an interval that a subquery's bound cuts" {
+    printf 'm w=%s\n' '4 2024-01-16' '9 2024-02-08' | put
+    gives "SELECT difference(w) FROM (
+            SELECT w FROM (SELECT max(w) AS w FROM m GROUP BY time(1mo)) WHERE time >= '2024-01-10')
+        WHERE time >= '2024-02-01' AND time < '2024-03-01'" 2024-02-01,5
+}
+
 @test "a transform ignores the earlier rows of its neighbour, also below a subquery's bound" {
     printf 'm w=%s\n' '4 2024-02-16' | put
     local beside from="FROM (SELECT max(w) AS w FROM m WHERE time >= '2024-02-15' GROUP BY time(1mo))
