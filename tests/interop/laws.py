@@ -179,8 +179,12 @@ def clauses(k):
     if s.fill:  # a function that is not shown may add groups
         # One that looks back starts the subqueries earlier, which only a steady statement hides.
         key = k.call(s) if k.steady else f"median({k.choice(s.fields())})"
-        groups, more = {(r.tags, r.part) for r in rows}, s.but(tail=f"ORDER BY {key}")
-        k.alike(rows, [r for r in k.ask(more, times) if (r.tags, r.part) in groups])
+
+        def place(r):  # a number is filled in wherever the hidden function has a series
+            return r[:3] if s.fill == "7" else (r.tags, r.part)
+
+        known, more = set(map(place, rows)), k.ask(s.but(tail=f"ORDER BY {key}"), times)
+        k.alike(rows, [r for r in more if place(r) in known])
 
 
 def descending(k):
