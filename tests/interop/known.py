@@ -266,6 +266,12 @@ class Derivation:
         x, after = "(" + after[:end], after[end:]
         text = "%sABS(%s * 1.0)%s" % (before, x, after)
         signed = "%s(%s * ((%s | 1) %% 2))%s" % (before, x, x, after)
+        bound = re.match(r" ([<>]=?) (\d[\d.]*)(?=$|\)| [A-Z])", after)
+        if x in ("(f)", "(g)") and bound and before.rstrip("(").endswith(("WHERE ", "AND ", "OR ")):
+            op, limit = bound.groups()  # f and g are integers in some shards
+            sides = "%s %s %s" % (x[1], op, limit), "-%s %s %s" % (limit, op, x[1])
+            return self.result(Select("%s(%s)%s" % (
+                before, (" OR " if ">" in op else " AND ").join(sides), after[bound.end():])))
         if x in ("(i)", "(n)", "(f)", "(g)") and after.startswith((" <", " >", " =", " !")):
             unchanged = "%sABS%s%s" % (before, x, after)  # a product would be math in a condition
             return self.result(Select(signed if x in ("(i)", "(n)") else unchanged))
