@@ -87,13 +87,18 @@ bool tsm_has_own_times(const struct tsm_run *r)
     return false;
 }
 
+static bool has_intervals(const struct tsm_run *r)
+{
+    return r->c->ncalls && r->c->interval;
+}
+
 /* Nested searches would multiply. A range that begins at a point of top() cuts its interval, which
  * then gives other points. And a search skips an interval that the bound of a SELECT cuts. */
 static bool defeats_search(const struct tsm_run *r)
 {
     return (r->c->looks_back && tsm_compiled_nests(r->c)) ||
-           (r->c->interval && tsm_has_own_times(r)) ||
-           (r->subqueries && r->c->own_tmin > TSM_TIME_MIN);
+           (has_intervals(r) && tsm_has_own_times(r)) ||
+           (r->c->own_tmin > TSM_TIME_MIN && any_below(r, has_intervals));
 }
 
 /* ---- the search ------------------------------------------------------------------------------ */
