@@ -426,6 +426,10 @@ def for_select(reference, text):
     if select.inner and "iterator type" in result.get("error", "") and not ask(
             reference.server, text.replace("integral(", "spread(")):
         yield "invalid columns", {}
+    if select.inner and not result and int(select.soffset or 0):
+        unlimited = ask(reference.server, select.but(slimit="", soffset=""))
+        if "iterator type" in unlimited.get("error", ""):
+            yield "invalid columns", unlimited
     for twin in [False, True] if reference.world else [False]:
         server = reference.twin(flat=False) if twin else reference.server
         for stepwise in range(text.count("(SELECT ") + 1):
