@@ -76,10 +76,12 @@ def into(k):
     for _ in range(4):
         cuts.append(s.interval.around(cuts[-1], s.zone)[1])
     wanted = k.ask(s, (cuts[1], cuts[-1]))
-    for times in itertools.pairwise(cuts[1:]):
-        k.ask(s.but(into=name), times)
-    fields = ", ".join(g.Select((), (s,)).fields())
-    k.alike(wanted, k.rows(f"SELECT {fields} FROM {name} GROUP BY *"))
+    fields, stored = ", ".join(g.Select((), (s,)).fields()), []
+    for i, times in enumerate(itertools.pairwise(cuts[1:])):
+        target = f"{name}_{i}"  # in a range without shards, a column may have another type
+        k.ask(s.but(into=target), times)
+        stored += k.rows(f"SELECT {fields} FROM {target} GROUP BY *")
+    k.alike(wanted, stored)
 
 
 def limits(k):
