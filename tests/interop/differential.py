@@ -233,7 +233,8 @@ class Run:
             return []
         if not reason and self.undecided and valid and answer[0] == 200 and (
                 b'"error"' not in answer[1]
-                and (name := known.underivable(text, reference.split, isinstance(ours, Groups)))):
+                and (name := known.underivable(text, reference.split, isinstance(ours, Groups))
+                     or question.ends_earlier(answer) and "percentile")):
             self.count["undecided"] += 1
             print("# undecided (%s): %s" % (name, text))
             return []

@@ -320,7 +320,8 @@ class Derivation:
             one = select.but(where=joined(" AND ", select.where, *where), slimit="", soffset="")
             found = [s for s in ask(self.server, one).get("series", []) if key_of(s) == key]
             if not found:  # over a subquery, tag = '' does not select a missing tag
-                found = overlaid([s for s in pieces if key_of(s) == key])
+                own = overlaid([s for s in pieces if key_of(s) == key])
+                found = arranged(own, select).get("series", [])
             parts += found
         return arranged(parts, whole)
 
@@ -444,6 +445,7 @@ def for_show(reference, text):
     if not reference.world or not re.match("SHOW (SERIES|MEASUREMENT|TAG|FIELD)", text):
         return
     anywhere = re.sub(r"^(SHOW SERIES( ON d)?) FROM /[^/]*/", r"\1", text)
+    anywhere = anywhere.replace("log(", "pow(")  # of two mistakes, influxd names the call first
     if "comparison operator" in (result := ask(reference.server, anywhere)).get("error", ""):
         yield "invalid conditions", result
     counted = re.sub(r"^SHOW TAG VALUES (EXACT )?CARDINALITY.*? WHERE",
@@ -471,10 +473,12 @@ def is_arbitrary(world, text):
     accident or has changed since 1.6.7: among a subquery's groups, or shards that overlap."""
     for statement in text.split("; ") if text.startswith("SELECT") else []:
         select = outermost = Select(statement)
-        shows, tags = shows_order(select), set()
+        shows, tags, apart = shows_order(select), set(), {*select.tags}
         while select.inner:
             select = select.inner
-            tags |= set() if "*" in outermost.tags else {*select.tags} - {*outermost.tags}
+            if "*" in apart:  # it stands for the tags of the subquery below it
+                apart = apart - {"*"} | {*select.tags}
+            tags |= {*select.tags} - apart
             steady = (len(select.calls) == 1 and select.calls[0] in ORDER_FREE
                       and select.fill in ("", "(none)", "(null)") and outermost.order != "DESC")
             if shows and tags and select.calls and not steady:
@@ -525,6 +529,8 @@ def underivable(text, split, sharded):
                 return "top() and bottom() with LIMIT"
             if picks and descends and (depth or s.fill == "(previous)"):
                 return "descending"
+            if descends and "distinct" in s.calls and {*s.calls} & {*TRANSFORMS}:
+                return "descending"
             if s.inner and re.search(r"[a-z]\d*\(", s.where):
                 return "math over a subquery"
             if "integral" in s.calls and (s.slimit or s.tags and s.fill):
@@ -555,6 +561,14 @@ class Question:
                                   in rules(self.reference, text) if result is not None)
         self.derived[text], results = itertools.tee(self.derived[text])
         return results
+
+    def ends_earlier(self, ours):
+        """Whether influxd's answer has only our first series, as percentile() by time can end it."""
+        if not re.match(r"SELECT percentile\(.* GROUP BY .*time\(", self.text):
+            return False
+        first, series = (json.loads(body)["results"][0].get("series", [])
+                         for _, body in (self.theirs, ours))
+        return 0 < len(first) < len(series) and equal(first, series[:len(first)])
 
     def judge(self, ours):
         """EQUAL or the name of a known difference if (status, body) is right, else None."""
