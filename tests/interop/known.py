@@ -19,7 +19,7 @@ import urllib.parse
 import zoneinfo
 
 import msgpack
-from generator import SELECTORS, TRANSFORMS, escape, literal, name, quote, time_of
+from generator import SELECTORS, TAG_VALUES, TRANSFORMS, escape, literal, name, quote, time_of
 from harness import Failure, same
 from influxd import Influxd
 from statement import UNITS, Select, items, masked, nanoseconds
@@ -216,7 +216,8 @@ def named_like(result, model):
 
 def from_start(result, select):
     """Gives aggregates without a lower bound the time that they have with the statement's."""
-    own_time = len(select.calls) == 1 and select.calls[0] in SELECTORS + ["top", "bottom"]
+    own_time = len(select.calls) == 1 and select.calls[0] in [
+        *SELECTORS, "percentile", "top", "bottom"]
     for series in result.get("series", []) if select.calls and not own_time else []:
         for row in series["values"]:
             row[0] = row[0] or select.start
@@ -331,14 +332,15 @@ class Derivation:
         return ask(self.server, str(select).replace("mean(u)", "mean(u::float)"))
 
     def raw_fill(self, select, plain):
-        """The number of fill() does not enter the boolean field b or the string field s."""
+        """The number of fill() does not enter a tag, the boolean field b or the string field s."""
         inner = select.inner
         if select.calls or not inner or inner.calls or not re.search(r"\d", inner.fill):
             return None
         found = copy.deepcopy(plain)
         for s in found.get("series", []):
             for row in s["values"]:
-                row[:] = [None if column in ("b", "s") and type(value) in (int, float) else value
+                row[:] = [None if column in ("b", "s", *TAG_VALUES) and type(value) in (int, float)
+                          else value
                           for column, value in zip(s["columns"], row, strict=True)]
         return found
 
@@ -415,7 +417,13 @@ class Derivation:
 def for_select(reference, text):
     select = Select(text)
     if reference.split and select.offset and not select.limit:
-        select = select.but(limit="1000000")
+        plain, select = ask(reference.server, select), select.but(limit="1000000")
+        both = plain.get("series", []), ask(reference.server, select).get("series", [])
+        names = sorted({s["name"] for s in both[1]}, reverse=select.order == "DESC")
+        # A measurement whose series are all in one group behaves as in influxd.
+        for split in itertools.product([0, 1], repeat=len(names)) if len(names) > 1 else []:
+            yield "OFFSET without LIMIT", result_of([
+                s for n, i in zip(names, split, strict=True) for s in both[i] if s["name"] == n])
     if reference.split and int(select.slimit or 0) and not select.inner:
         whole = Derivation(reference.server, 0).series(select.but(slimit="", soffset=""))
         yield "SLIMIT", result_of(whole[int(select.soffset or 0):][:int(select.slimit)])
@@ -510,7 +518,7 @@ def underivable(text, split, sharded):
                 return "LIMIT or OFFSET in a subquery"
             if depth and re.search(r"\b(stddev|sqrt|asin|acos|ln|log\d*|pow)\(", s.columns):
                 return "undefined values"
-            if depth and re.search(r"% \(?[fg]\b", s.columns) and any(
+            if depth and re.search(r"% \(*([fg]\b|\w+\()", s.columns) and any(
                     {*outer.calls} & {"median", "percentile", "mode"} for outer in levels[:depth]):
                 return "undefined values"  # the remainder of a division by 0
             if changes and s.interval and any(30 * UNITS["m"] % (nanoseconds(part) or 1)

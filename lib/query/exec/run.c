@@ -5,6 +5,7 @@
 #include "query/exec/conflict.h"
 #include "query/exec/each_measurement.h"
 #include "query/exec/remote/evicted.h"
+#include "query/exec/series/cursor.h"
 #include "query/exec/shift.h"
 #include "query/exec/subquery/join.h"
 #include "query/exec/meter/meter_rows.h"
@@ -94,7 +95,7 @@ static int compare_fields(const void *x, const void *y)
 }
 
 /* If several columns have the same name, the first one counts. But a wildcard uses the types of all
- * of them. */
+ * of them, as far as the first one's values convert. */
 static void add_column(struct tsm_unit *u, struct tsm_name_set *names,
                        const struct tsm_out_column *col)
 {
@@ -107,7 +108,9 @@ static void add_column(struct tsm_unit *u, struct tsm_name_set *names,
     }
     if (col->extra)
         return;
-    if (f->hidden || tsm_data_type_less(f->wildcard, col->data))
+    enum tsm_type first = tsm_type_of(f->type);
+    bool converts = first == TSM_NONE || tsm_type_converts(first, tsm_type_of(col->data));
+    if (f->hidden || (converts && tsm_data_type_less(f->wildcard, col->data)))
         f->wildcard = col->data;
     f->hidden = false;
 }
