@@ -619,6 +619,7 @@ SELECT a - b FROM (SELECT max(v) AS a, min(v) AS b FROM cpu WHERE time >= '2020-
 SELECT derivative(mean(m), 1d) FROM (SELECT max(v) AS m FROM cpu GROUP BY host) WHERE time >= '2020-03-02T00:00:00Z' AND time < '2020-03-09T00:00:00Z' GROUP BY time(1d)
 SELECT top(m, host, 3) FROM (SELECT mean(v) AS m FROM cpu WHERE time >= '2020-03-02T00:00:00Z' AND time < '2020-03-09T00:00:00Z' GROUP BY time(1d), host)
 SELECT top, host FROM (SELECT top(v, host, 3) FROM cpu)
+SELECT v FROM (SELECT max(v) AS v, nosuch FROM cpu) WHERE nosuch = 'c' OR v > 0
 SELECT * FROM (SELECT last(b), last(v) FROM cpu WHERE host = 'a')
 SELECT * FROM (SELECT last(s), last(i), last(v) FROM cpu WHERE host = 'a')
 SELECT * FROM (SELECT last(i), last(s), last(v) FROM cpu WHERE host = 'a')

@@ -31,10 +31,9 @@ void tsm_run_output_release(struct tsm_run_output *o)
     *o = (struct tsm_run_output){0};
 }
 
-/* Copies one value to each row. Returns whether there are nulls. */
-static bool repeat(const struct tsm_cells *v, size_t n, char *data, uint8_t *nulls)
+/* Copies one value of `size` bytes to each row. Returns whether there are nulls. */
+static bool repeat(const struct tsm_cells *v, size_t size, size_t n, char *data, uint8_t *nulls)
 {
-    size_t size = tsm_value_size(v->type);
     bool null = v->type == TSM_NONE || (v->nulls && v->nulls[0]);
     memset(nulls, null, n);
     for (size_t i = 0; i < n; i++)
@@ -56,17 +55,19 @@ static bool mark_nan(double *v, size_t n, uint8_t *nulls)
     return any;
 }
 
-/* Keeps a copy of a program's result, with a value for each row. */
+/* Keeps a copy of a program's result, with a value for each row. A result without a type becomes
+ * missing strings. */
 static void keep(struct tsm_run_output *o, size_t column, const struct tsm_cells *v, size_t n,
                  struct tsm_cells *cells)
 {
-    size_t size = tsm_value_size(v->type);
+    enum tsm_type type = v->type == TSM_NONE ? TSM_STRING : v->type;
+    size_t size = tsm_value_size(type);
     tsm_free(o->made[column]);
     char *data = o->made[column] = tsm_alloc(n * (size + 1) + 1);
     uint8_t *nulls = (uint8_t *)data + n * size;
     bool any = false;
     if (v->constant || v->type == TSM_NONE) {
-        any = repeat(v, n, data, nulls);
+        any = repeat(v, size, n, data, nulls);
     } else {
         memcpy(data, v->v.p, n * size);
         memset(nulls, 0, n);
@@ -75,9 +76,7 @@ static void keep(struct tsm_run_output *o, size_t column, const struct tsm_cells
     }
     if (v->type == TSM_FLOAT)
         any |= mark_nan((double *)(void *)data, n, nulls);
-    *cells = (struct tsm_cells){.type = v->type == TSM_NONE ? TSM_STRING : v->type,
-                                .v.p = data,
-                                .nulls = any ? nulls : NULL};
+    *cells = (struct tsm_cells){.type = type, .v.p = data, .nulls = any ? nulls : NULL};
 }
 
 int tsm_run_columns(struct tsm_run_output *o, struct tsm_program_space *space, const int64_t *time,
