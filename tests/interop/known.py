@@ -506,6 +506,8 @@ def underivable(text, split, sharded):
     for statement in text.split("; "):
         if sharded and re.search(r"^SHOW .*CARDINALITY.* WHERE.*[ (][fginsb] [!=<>]", statement):
             return "field conditions"
+        if re.search(r"^SHOW TAG .* WHERE.*[ (]value ", statement):
+            return "value"
         levels = [Select(statement)] if statement.startswith("SELECT") else []
         while levels and levels[-1].inner:
             levels.append(levels[-1].inner)
@@ -532,6 +534,8 @@ def underivable(text, split, sharded):
             if depth and grouped and {*s.calls} & {"first", "last"} and any(
                     {*outer.calls} & {"top", "bottom"} for outer in levels[:depth]):
                 return "first() and last() of equal times"
+            if split and s.slimit:
+                return "OFFSET and SLIMIT"
             picks = {*s.calls} & {"top", "bottom"}
             if picks and (s.limit or s.offset) and (split or descends):
                 return "top() and bottom() with LIMIT"
@@ -543,7 +547,8 @@ def underivable(text, split, sharded):
                 return "math over a subquery"
             if "integral" in s.calls and (s.slimit or s.tags and s.fill):
                 return "integral-order"
-            if "stddev" in s.calls and re.search("%|pow|exp|sin|cos|tan|floor|ceil", s.columns):
+            if "stddev" in s.calls and re.search(
+                    "%|pow|exp|sin|cos|tan|floor|ceil|difference|derivative", s.columns):
                 return "stddev"  # its last digits are magnified
             if re.search(r"% \(*(mean|sum)\(", s.columns):
                 return "sums"  # a remainder magnifies the last digits of its divisor
