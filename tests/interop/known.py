@@ -323,7 +323,7 @@ class Derivation:
             if not found:  # over a subquery, tag = '' does not select a missing tag
                 own = overlaid([s for s in pieces if key_of(s) == key])
                 found = arranged(own, select).get("series", [])
-            parts += found
+            parts += overlaid(found)  # over a subquery, other measurements still come between
         return arranged(parts, whole)
 
     def large_mean(self, select, plain):
