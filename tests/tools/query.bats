@@ -789,3 +789,10 @@ doubling() {
     run roots 'percentile(r, 50), median(r), mode(r), count(r)' 'WHERE v < 0'
     [[ ${lines[1]} == *,,,,85 ]]
 }
+
+@test "an aggregate takes a subquery's row at the last time of all" {
+    run timeout 60 tsm-query -f csv "SELECT count(v)
+        FROM (SELECT integral(usage) AS v FROM cpu WHERE host = 'a') ORDER BY time DESC"
+    [ "$status" = 0 ]
+    [ "${lines[1]##*,}" = 1 ]
+}

@@ -402,7 +402,7 @@ static void fold_run(struct aggregate *k, struct group *g, size_t call, const st
     tsm_fold_add *add = tsm_accumulator_of(c->fn)->add[c->type];
     for (size_t i = from, end; i < to; i = end) {
         struct tsm_window w = tsm_window_at(k->r->c, b->t[i]);
-        end = run_end(b->t, i, to, w.end);
+        end = run_end(b->t, i + 1, to, w.end); /* no interval ends behind the time INT64_MAX */
         bool fresh;
         struct tsm_partial *p = point_of(k, g, call, b, w.start, &fresh);
         add(p, b->t + i, value_at(v, i), end - i, fresh, &source->text);
