@@ -323,7 +323,9 @@ class Derivation:
             if not found:  # over a subquery, tag = '' does not select a missing tag
                 own = overlaid([s for s in pieces if key_of(s) == key])
                 found = arranged(own, select).get("series", [])
-            parts += overlaid(found)  # over a subquery, other measurements still come between
+            if select.inner and len(found) > 1:  # other measurements have come between
+                found = overlaid(found)
+            parts += found
         return arranged(parts, whole)
 
     def large_mean(self, select, plain):
@@ -334,7 +336,7 @@ class Derivation:
     def raw_fill(self, select, plain):
         """The number of fill() does not enter a tag, the boolean field b or the string field s."""
         inner = select.inner
-        if select.calls or not inner or inner.calls or not re.search(r"\d", inner.fill):
+        if not inner or inner.calls or not re.search(r"\d", inner.fill):
             return None
         found = copy.deepcopy(plain)
         for s in found.get("series", []):
@@ -417,13 +419,7 @@ class Derivation:
 def for_select(reference, text):
     select = Select(text)
     if reference.split and select.offset and not select.limit:
-        plain, select = ask(reference.server, select), select.but(limit="1000000")
-        both = plain.get("series", []), ask(reference.server, select).get("series", [])
-        names = sorted({s["name"] for s in both[1]}, reverse=select.order == "DESC")
-        # A measurement whose series are all in one group behaves as in influxd.
-        for split in itertools.product([0, 1], repeat=len(names)) if len(names) > 1 else []:
-            yield "OFFSET without LIMIT", result_of([
-                s for n, i in zip(names, split, strict=True) for s in both[i] if s["name"] == n])
+        select = select.but(limit="1000000")
     if reference.split and int(select.slimit or 0) and not select.inner:
         whole = Derivation(reference.server, 0).series(select.but(slimit="", soffset=""))
         yield "SLIMIT", result_of(whole[int(select.soffset or 0):][:int(select.slimit)])
@@ -534,9 +530,12 @@ def underivable(text, split, sharded):
             if depth and grouped and {*s.calls} & {"first", "last"} and any(
                     {*outer.calls} & {"top", "bottom"} for outer in levels[:depth]):
                 return "first() and last() of equal times"
-            if split and s.slimit:
+            if split and (s.slimit or s.offset and not s.limit):
                 return "OFFSET and SLIMIT"
             picks = {*s.calls} & {"top", "bottom"}
+            if picks and depth and grouped and s.interval and levels[depth - 1].interval not in (
+                    "", s.interval):
+                return "order of groups"
             if picks and (s.limit or s.offset) and (split or descends):
                 return "top() and bottom() with LIMIT"
             if picks and descends and (depth or s.fill == "(previous)"):
@@ -576,7 +575,7 @@ class Question:
         return results
 
     def ends_earlier(self, ours):
-        """Whether influxd's answer has only our first series, as percentile() by time can end it."""
+        """Whether influxd has only our first series, as percentile() by time can end an answer."""
         if not re.match(r"SELECT percentile\(.* GROUP BY .*time\(", self.text):
             return False
         first, series = (json.loads(body)["results"][0].get("series", [])
