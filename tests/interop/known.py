@@ -375,6 +375,10 @@ class Derivation:
         if "series" in plain:
             tags = [name(t) for t in plain["series"][0].get("tags", {})]
         interval = inner.interval or (select.interval if {*inner.calls} - {*TRANSFORMS} else "")
+        if select.interval and not interval:  # the outer interval is the unit of derivative()
+            unit = nanoseconds(select.interval.split(",")[0])
+            inner = inner.but(columns=re.sub(r"(derivative\([\w:]+)\)", r"\1, %dns)" % unit,
+                                             inner.columns))
         inner = inner.but(
             where=joined(" AND ", inner.where, *select.range_read),
             group=joined(", ", interval, *(["*"] if {"*", "/./"} & {*inner.tags}
@@ -551,7 +555,7 @@ def underivable(text, split, sharded):
                 return "stddev"  # its last digits are magnified
             if re.search(r"% \(*(mean|sum)\(", s.columns):
                 return "sums"  # a remainder magnifies the last digits of its divisor
-            if s.interval and "percentile" in s.calls and (
+            if (s.interval or s.tags) and "percentile" in s.calls and (
                     len(s.calls) > 1 or re.search(r"\([*/]", s.columns)):
                 return "percentile"
     return None
