@@ -92,6 +92,15 @@ gives() {
     gives 'SELECT time_weighted_mean(v) FROM m GROUP BY shop' 'a,0,2 b,0,7'
 }
 
+@test "a constant is its own time_weighted_mean(), also over more than 2^53 ns" {
+    for value in 1 0.1 -7; do
+        table "0,a,1,$value"
+        for end in 1586851199254740993 1586844399254740995 1700000000000000017; do
+            gives "SELECT time_weighted_mean(v) FROM m WHERE time < $end" "0,$value"
+        done
+    done
+}
+
 @test "a slow pipe gives the answer of the file" {
     table 0,a,1,1 0,b,1,2 1,a,1,4 1,b,1,8
     for format in csv jsonl; do

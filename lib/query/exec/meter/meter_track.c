@@ -202,15 +202,17 @@ static int add_time(struct tsm_meter_worker *w, struct tsm_meter_track *k, struc
         if (k->current == SIZE_MAX)
             continue;
         int64_t end = k->to < q.t ? k->to : q.t;
-        double time = (double)since(t, end), area[2] = {0};
+        double time = (double)since(t, end), area[3] = {0};
         if (c->meter->fn == TSM_FN_INTEGRAL) {
             area[0] = 0.5 * (on_line(p, q, t) + on_line(p, q, end)) *
                       (time / (double)c->meter->unit);
-        } else { /* with the product's rounding error, so that a constant is its own mean */
+        } else { /* with both rounding errors, so that a constant is its own mean */
             area[0] = p.v.f * (time * WEIGHT);
             area[1] = fma(p.v.f, time * WEIGHT, -area[0]);
+            if (time >= 0x1p53)
+                area[2] = p.v.f * ((double)((long double)since(t, end) - time) * WEIGHT);
         }
-        tsm_exact_add(&k->cells[k->current].sum, area, 2, &k->wide);
+        tsm_exact_add(&k->cells[k->current].sum, area, area[2] == 0 ? 2 : 3, &k->wide);
         k->cells[k->current].held += since(t, end);
     }
     return code;
