@@ -555,6 +555,9 @@ def underivable(text, split, sharded):
                 return "stddev"  # its last digits are magnified
             if re.search(r"% \(*(mean|sum)\(", s.columns):
                 return "sums"  # a remainder magnifies the last digits of its divisor
+            if depth and s.tags and "mean" in s.calls and "," in levels[depth - 1].columns and (
+                    levels[depth - 1].calls in ([call] for call in SELECTORS)):
+                return "sums"  # influxd's last digits choose between groups with equal means
             if (s.interval or s.tags) and "percentile" in s.calls and (
                     len(s.calls) > 1 or re.search(r"\([*/]", s.columns)):
                 return "percentile"
