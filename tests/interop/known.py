@@ -534,7 +534,7 @@ def underivable(text, split, sharded):
             if depth and grouped and {*s.calls} & {"first", "last"} and any(
                     {*outer.calls} & {"top", "bottom"} for outer in levels[:depth]):
                 return "first() and last() of equal times"
-            if split and (s.slimit or s.offset and not s.limit):
+            if split and (s.slimit or s.offset and not s.limit and re.search("[,/]", s.source)):
                 return "OFFSET and SLIMIT"
             picks = {*s.calls} & {"top", "bottom"}
             if picks and depth and grouped and s.interval and levels[depth - 1].interval not in (
@@ -558,8 +558,8 @@ def underivable(text, split, sharded):
             if depth and s.tags and "mean" in s.calls and "," in levels[depth - 1].columns and (
                     levels[depth - 1].calls in ([call] for call in SELECTORS)):
                 return "sums"  # influxd's last digits choose between groups with equal means
-            if (s.interval or s.tags) and "percentile" in s.calls and (
-                    len(s.calls) > 1 or re.search(r"\([*/]", s.columns)):
+            if "percentile" in s.calls and (s.interval and len(s.calls) > 1 or (
+                    s.interval or s.tags) and re.search(r"\([*/]", s.columns)):
                 return "percentile"
     return None
 
