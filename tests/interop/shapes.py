@@ -621,6 +621,7 @@ SELECT top(m, host, 3) FROM (SELECT mean(v) AS m FROM cpu WHERE time >= '2020-03
 SELECT top, host FROM (SELECT top(v, host, 3) FROM cpu)
 SELECT v FROM (SELECT max(v) AS v, nosuch FROM cpu) WHERE nosuch = 'c' OR v > 0
 SELECT * FROM (SELECT last(b), last(v) FROM cpu WHERE host = 'a')
+SELECT mean(*) FROM (SELECT last(b), last(v), max(i) FROM cpu WHERE host = 'a')
 SELECT * FROM (SELECT last(s), last(i), last(v) FROM cpu WHERE host = 'a')
 SELECT * FROM (SELECT last(i), last(s), last(v) FROM cpu WHERE host = 'a')
 SELECT mean(d) FROM (SELECT difference(v) AS d FROM cpu GROUP BY host)

@@ -95,9 +95,9 @@ static int compare_fields(const void *x, const void *y)
 }
 
 /* If several columns have the same name, the first one counts. But a wildcard uses the types of all
- * of them, as far as the first one's values convert. */
+ * of them. Without functions (`raw`), only those to which the first one's values convert. */
 static void add_column(struct tsm_unit *u, struct tsm_name_set *names,
-                       const struct tsm_out_column *col)
+                       const struct tsm_out_column *col, bool raw)
 {
     size_t i = tsm_name_set_add(names, col->name, 0);
     struct tsm_unit_field *f = &u->fields[i];
@@ -109,8 +109,8 @@ static void add_column(struct tsm_unit *u, struct tsm_name_set *names,
     if (col->extra)
         return;
     enum tsm_type first = tsm_type_of(f->type);
-    bool converts = first == TSM_NONE || tsm_type_converts(first, tsm_type_of(col->data));
-    if (f->hidden || (converts && tsm_data_type_less(f->wildcard, col->data)))
+    bool counts = !raw || first == TSM_NONE || tsm_type_converts(first, tsm_type_of(col->data));
+    if (f->hidden || (counts && tsm_data_type_less(f->wildcard, col->data)))
         f->wildcard = col->data;
     f->hidden = false;
 }
@@ -132,7 +132,7 @@ static void add_unit(struct tsm_run *r, unsigned source)
         if (r->c->stmt->joins)
             column.name = tsm_str_of(tsm_arena_printf(&p->arena, "%.*s.%.*s", (int)alias.n, alias.p,
                                                       (int)shown.n, shown.p));
-        add_column(u, &names, &column);
+        add_column(u, &names, &column, !r->c->ncalls);
     }
     tsm_name_set_release(&names);
     tsm_sort(u->fields, u->nfields, sizeof *u->fields, compare_fields);
