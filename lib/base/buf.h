@@ -25,11 +25,12 @@ static inline void tsm_buf_reset(struct tsm_buf *b)
     b->len = 0;
 }
 
-/* Room for extra bytes; returns where they go. The caller adds what it used to len. */
+/* Room for extra bytes; returns where they go. The caller adds what it used to len. The result is
+ * never NULL, which memset() and memcpy() must not get even for 0 bytes. */
 static inline uint8_t *tsm_buf_room(struct tsm_buf *b, size_t extra)
 {
-    if (b->cap - b->len < extra)
-        tsm_buf_grow(b, extra);
+    if (extra ? b->cap - b->len < extra : !b->data)
+        tsm_buf_grow(b, extra ? extra : 1);
     return b->data + b->len;
 }
 

@@ -67,6 +67,8 @@ static void buffers_grow_and_detach(void **state)
     assert_int_equal(strlen(p), 1001);
     assert_null(b.data);
     tsm_free(p);
+    assert_non_null(tsm_buf_room(&b, 0));
+    assert_int_equal(b.len, 0);
     tsm_buf_release(&b);
 }
 
