@@ -53,6 +53,7 @@ static void stop(void)
     nftw(dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
 }
 
+/* libFuzzer's timer signal interrupts calls on a socket with a timeout, even with SA_RESTART. */
 static int connect_to_server(bool local)
 {
     struct sockaddr_un path = {.sun_family = AF_UNIX};
@@ -61,13 +62,20 @@ static int connect_to_server(bool local)
                                .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     snprintf(path.sun_path, sizeof path.sun_path, "%s", socket_path);
     struct timeval limit = {.tv_sec = ANSWER_SECONDS};
-    int fd = socket(local ? AF_UNIX : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit) ||
-        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit) ||
-        connect(fd, local ? (const struct sockaddr *)&path : (const struct sockaddr *)&port,
-                local ? sizeof path : sizeof port))
-        abort();
-    return fd;
+    for (;;) {
+        int fd = socket(local ? AF_UNIX : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit) ||
+            setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit))
+            abort();
+        if (connect(fd, local ? (const struct sockaddr *)&path : (const struct sockaddr *)&port,
+                    local ? sizeof path : sizeof port) == 0)
+            return fd;
+        if (errno != EINTR) {
+            perror("connect");
+            abort();
+        }
+        close(fd);
+    }
 }
 
 /* Sends a request and reads its answer to the end. */
@@ -78,6 +86,8 @@ static void ask(bool local, const struct tsm_buf *request)
     int fd = connect_to_server(local);
     for (size_t at = 0; at < request->len;) {
         ssize_t n = send(fd, request->data + at, request->len - at, MSG_NOSIGNAL);
+        if (n < 0 && errno == EINTR)
+            continue;
         if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
             abort(); /* neither read nor refused */
         if (n < 0)
@@ -86,6 +96,8 @@ static void ask(bool local, const struct tsm_buf *request)
     }
     for (;;) {
         ssize_t n = recv(fd, answer, sizeof answer, 0);
+        if (n < 0 && errno == EINTR)
+            continue;
         if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
             abort(); /* no answer, and no end */
         if (n <= 0)
