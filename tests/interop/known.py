@@ -548,7 +548,8 @@ def underivable(text, split, sharded):
                 return "descending"
             if s.inner and re.search(r"[a-z]\d*\(", s.where):
                 return "math over a subquery"
-            if "integral" in s.calls and (s.slimit or s.tags and s.fill):
+            several = s.tags or not s.inner and re.search("[,/]", s.source)
+            if "integral" in s.calls and (s.slimit or several and s.fill):
                 return "integral-order"
             if "stddev" in s.calls and re.search(
                     "%|pow|exp|sin|cos|tan|floor|ceil|difference|derivative", s.columns):
