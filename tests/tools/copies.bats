@@ -18,6 +18,15 @@ two_points() {
     night write_point 0 2
 }
 
+evicted_points() {
+    awk 'BEGIN { srand(1); while (i++ < 5000) print "n v=" rand(), i }' | tsm-ingest -d node0 -b x
+    two_points
+    mkdir pool
+    tsm-compact -d node0 --cold 0
+    tsm-ship -d node0 --to "file://$PWD/pool" --evict --older-than 1d
+    ls node0/$SHARD/*.tail
+}
+
 data_files() {
     (cd "$1" && find . -path ./raft/found -prune -o -type f \
         \( -name '0*' -o -name '5*' -o -name '*.wal' -o -name 'reached-*' \) -print | sort)
@@ -121,17 +130,38 @@ is_refused() {
 }
 
 @test "evicted and fetched files open in a renewed copy" {
-    awk 'BEGIN { srand(1); while (i++ < 5000) print "n v=" rand(), i }' | tsm-ingest -d node0 -b x
-    two_points
-    mkdir pool
-    tsm-compact -d node0 --cold 0
-    tsm-ship -d node0 --to "file://$PWD/pool" --evict --older-than 1d
-    ls node0/$SHARD/*.tail
+    evicted_points
     night ask_all 0 'DELETE FROM n WHERE time = 1'
     opens_rightly
     tsm-ship -d node0 --to "file://$PWD/pool" --fetch
     cp -aT node0 copy
     opens_rightly
+}
+
+# later_delete_is_undone: puts node0 as it is now over a copy in which one more point was deleted.
+later_delete_is_undone() {
+    rm -rf copy older
+    cp -a node0 older
+    night ask_all 0 'DELETE FROM n WHERE time = 2'
+    ls copy/$SHARD/*.deletes
+    rm -r node0
+    mv older node0
+    cp -aT node0 copy
+    is_refused
+    ls copy/raft/found/leftovers-*/$SHARD/*.deletes
+    same_points copy
+    grep '^n .* 2$' actual
+}
+
+@test "the repair of an older copy does not repeat later deletes in an evicted file" {
+    evicted_points
+    serve
+    stop 0
+    later_delete_is_undone
+    night ask_all 0 'DELETE FROM n WHERE time = 1'
+    rm node0/$SHARD/*.deletes # as after a delete on a full disk
+    later_delete_is_undone
+    run -1 grep '^n .* 1$' actual
 }
 
 @test "the copy of a killed daemon is not taken for flushed" {

@@ -78,6 +78,18 @@ static bool find_consumed(struct search *s, const char *folder, bool fields)
     return all;
 }
 
+/* NAME.deletes holds a digest and a copy of NAME.tombstone, which is restored from it. So a copy of
+ * more deletes than the inventory lists is a leftover, too. */
+static void find_copied_deletes(struct search *s, const struct tsm_inventory *v,
+                                const char *tombstone)
+{
+    const struct tsm_listed_file *listed = tsm_inventory_find(v, tombstone);
+    const char *path = tsm_arena_printf(s->a, "%s/%.*s" TSM_EVICT_DELETES, v->folder,
+                                        (int)strcspn(tombstone, "."), tombstone);
+    if (look(s, path).size > sizeof(uint64_t) + (listed ? listed->size : 0))
+        tsm_name_list_add(s->found, path);
+}
+
 static void find_in_shard(struct search *s, const char *folder, const char *wal)
 {
     struct tsm_inventory v;
@@ -104,6 +116,8 @@ static void find_in_shard(struct search *s, const char *folder, const char *wal)
         bool newer = s->stamps.times_kept ? look(s, path).mtime > written : !known;
         if (!evicted && (strstr(name, TSM_EVICT_DELETES) || strcmp(name, TSM_EVICT_NOTE) == 0))
             tsm_name_list_add(s->found, path);
+        if (evicted && (known || !newer) && tsm_inventory_is_tombstone(name))
+            find_copied_deletes(s, &v, name);
         if (!tsm_inventory_is_name(name) || tsm_inventory_find(&v, name) ||
             tsm_inventory_pending(&v, name))
             continue;
