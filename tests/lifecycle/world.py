@@ -44,6 +44,7 @@ class World:
         self.edits = []  # that can be undone, oldest first
         self.released_elsewhere = set()  # objects whose tails another member took away on purpose
         self.had_dense = False  # the site, or a backup of it, may be closed to influxd
+        self.had_influxd = False  # influxd has run on the directory of the site
         self.damaged = False  # daemons have had a reason for an alarm
         if setup.bad_disk:
             machine.env |= machine.preloading(setup.bad_disk)

@@ -544,6 +544,30 @@ overwrite_alike() {
     tsm-inspect verify data
 }
 
+@test "others: a new series of influxd in one shard does not excuse a later loss of another" {
+    two_files
+    start_influxd
+    stop_server
+    for adopter in repair daemon; do
+        tsm-inspect repair data
+        start_influxd
+        send "$adopter v=1 1600000000"
+        stop_server
+        before=$(wc -l <"$journal")
+        if [ $adopter = repair ]; then
+            tsm-inspect repair data
+        else
+            start_raftd
+            wait_until eval "((\$(wc -l <$journal) > $before))"
+            stop_server
+        fi
+        mkdir "$adopter"
+        mv "$shard"/*.tsm "$adopter"
+        run -5 tsm-inspect verify data
+        mv "$adopter"/* "$shard"
+    done
+}
+
 @test "repair: an old copy of a shard's folder brings no deleted point back" {
     two_files
     cp -r "$shard" old

@@ -129,14 +129,16 @@ static int compare(struct tsm_files *f, struct tsm_files_item *item, struct tsm_
     if (atomic_load(&f->replicated))
         rc = tsm_files_track(f, item->shard, item->folder, v, err);
     tsm_inventory_release(v);
-    int64_t began = tsm_now() - TSM_SEC; /* the times of files lag behind */
+    int64_t began = tsm_now() - TSM_SEC;           /* the times of files lag behind */
+    bool first = !atomic_load(&item->compared_at); /* influxd cannot run beside the daemon */
     if (rc == TSM_OK)
         rc = tsm_overwritten_check(fs, item->folder, atomic_load(&item->compared_at), v, err);
     if (rc == TSM_OK)
         atomic_store(&item->compared_at, began);
     if (v->damaged) /* only its record can have failed, which the next check tries again */
         rc = TSM_OK;
-    if (rc == TSM_OK && tsm_inventory_needs_recovery(v)) {
+    if (rc == TSM_OK &&
+        (tsm_inventory_needs_recovery(v) || (first && tsm_inventory_series_changed(v)))) {
         struct tsm_folders folders = {
             .fs = fs, .dir = f->node->dir, .warn = log_message, .ctx = f->node};
         if (!v->id && !atomic_load(&f->node->reclaimed))

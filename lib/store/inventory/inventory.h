@@ -245,6 +245,9 @@ int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const cha
 /* Returns true if the journal of the checked inventory v is missing or lags behind the folder, as
  * after an interrupted change, new damage, or the work of another program. */
 bool tsm_inventory_needs_recovery(struct tsm_inventory *v);
+/* Returns true if v lists files, and influxd's series file has changed since the journal recorded
+ * it. Until a recovery, that excuses the loss of all these files. Too costly for regular checks. */
+bool tsm_inventory_series_changed(struct tsm_inventory *v);
 /* Returns true if the check of v found all digests known, and no unrecorded change of a file. */
 bool tsm_inventory_is_exact(struct tsm_inventory *v);
 /* Reads a listed file whose digest is unknown, and records the digest. Takes delete.lock. */

@@ -366,9 +366,10 @@ static int recover_locked(const struct tsm_fs *fs, const char *folder, bool exte
     if (rc == TSM_OK && items.len) /* the journal must not be ahead of the disk */
         rc = tsm_fs_sync_dir(fs, folder, err);
     /* Also without items, as each line records the traces. */
-    if (rc == TSM_OK && (items.len || external || v.touched || tsm_inventory_traces_differ(&v)))
+    bool durable = items.len || tsm_inventory_series_changed(&v);
+    if (rc == TSM_OK && (durable || external || v.touched || tsm_inventory_traces_differ(&v)))
         rc = tsm_inventory_append(&v, external || v.adoption.len ? "adoption" : "recovery",
-                                  tsm_buf_view(&items), items.len, err);
+                                  tsm_buf_view(&items), durable, err);
     tsm_buf_release(&items);
     tsm_inventory_release(&v);
     return rc;
@@ -459,7 +460,8 @@ int tsm_inventory_recover(const struct tsm_fs *fs, const char *folder, const cha
         rc = tsm_inventory_begin(&v, err);
         if (rc == TSM_OK && v.traces[TSM_TRACE_LOCK])
             rc = tsm_inventory_lock(fs, folder, holder, 0, &lock, err);
-    } else if (rc == TSM_OK && tsm_inventory_needs_recovery(&v)) {
+    } else if (rc == TSM_OK &&
+               (tsm_inventory_needs_recovery(&v) || tsm_inventory_series_changed(&v))) {
         tsm_inventory_release(&v);
         rc = tsm_inventory_lock(fs, folder, holder, 0, &lock, err);
         if (rc == TSM_OK)

@@ -141,10 +141,14 @@ bool tsm_inventory_has_external_change(struct tsm_inventory *v)
     return false;
 }
 
+bool tsm_inventory_series_changed(struct tsm_inventory *v)
+{
+    return v->id && v->n && is_new(v, TSM_TRACE_SERIES);
+}
+
 bool tsm_inventory_was_emptied(struct tsm_inventory *v)
 {
-    return v->n && v->damaged == v->n && tsm_fs_exists(v->fs, v->folder) &&
-           is_new(v, TSM_TRACE_SERIES);
+    return v->damaged == v->n && tsm_fs_exists(v->fs, v->folder) && tsm_inventory_series_changed(v);
 }
 
 bool tsm_inventory_traces_differ(struct tsm_inventory *v)

@@ -45,6 +45,7 @@ def influxd(w, flush):
         yield port
         server.terminate()
         w.machine.finish(server)
+    w.had_influxd = True
 
 
 def late_point(w, rng, port, key):

@@ -13,6 +13,10 @@ from . import backup, data, group_disks
 
 def make_files(w, rng):
     w.wait_for_inventory()
+    if w.had_influxd:
+        # Until its changes are adopted, a lost file counts as removed by influxd (docs/damage.md).
+        with w.site.stopped():
+            w.machine.run("tsm-inspect", "repair", w.site.dir)
     data.write(w, rng)
     w.age()
 
