@@ -251,19 +251,19 @@ $(BUILD)/torture/requests: $(BUILD)/tests/torture/requests.o $(BUILD)/tests/fuzz
 	@mkdir -p $(@D)
 	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
-# The files of the web page (lib/net/page), packed for browsers. The chart is Debian's dygraphs.
-PAGE_FILES := $(wildcard $(addprefix lib/net/page/*.,html css js svg))
-PAGE := $(PAGE_FILES:lib/net/page/%=$(BUILD)/page/%.gz) $(BUILD)/page/dygraph.js.gz
+# The files of the web page (lib/page), packed for browsers. The chart is Debian's dygraphs.
+PAGE_FILES := $(wildcard $(addprefix lib/page/*.,html css js svg))
+PAGE := $(PAGE_FILES:lib/page/%=$(BUILD)/page/%.gz) $(BUILD)/page/dygraph.js.gz
 
-$(BUILD)/page/%.gz: lib/net/page/% | $(READY)
+$(BUILD)/page/%.gz: lib/page/% | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,GZ)gzip -9nc $< >$@
 $(BUILD)/page/dygraph.js.gz: $(wildcard $(DYGRAPHS)) | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,GZ)grep -v '^//# sourceMappingURL=' $(DYGRAPHS) | gzip -9n >$@
 
-%/lib/net/page/page.o: override CPPFLAGS += -DTSM_PAGE='"$(BUILD)/page"'
-$(BUILD)/lib/net/page/page.o: $(PAGE)
+%/lib/page/page.o: override CPPFLAGS += -DTSM_PAGE='"$(BUILD)/page"'
+$(BUILD)/lib/page/page.o: $(PAGE)
 
 # Preloaded into programs, so without sanitizers.
 $(BUILD)/torture/%.so: tests/torture/%.c | $(READY)
@@ -419,7 +419,7 @@ $(FUZZ_BUILD)/%.o: %.c Makefile | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,CC)$(CCACHE) clang $(CPPFLAGS) $(FUZZ_FLAGS) $(RELOCATABLE) -MMD -MP -c -o $@ $<
 
-$(FUZZ_BUILD)/lib/net/page/page.o: $(PAGE)
+$(FUZZ_BUILD)/lib/page/page.o: $(PAGE)
 
 $(FUZZ_BUILD)/libtsmkit.a: $(LIB_SOURCES:%.c=$(FUZZ_BUILD)/%.o)
 $(FUZZ_BUILD)/libunit.a: $(UNIT_SUPPORT:%.c=$(FUZZ_BUILD)/%.o)

@@ -38,7 +38,7 @@ wait_for_restore() {
     [ -n "$online" ] || return 0
     host=${address%:*} host=${host//[][]/}
     exec 3<>"/dev/tcp/${host:-localhost}/${address##*:}"
-    printf '\3\3{"Type":3}\n' >&3 # the list of shards: see lib/net/backup/backup.h
+    printf '\3\3{"Type":3}\n' >&3 # the list of shards: see lib/backup_port/backup.h
     read -r answer <&3 && [[ $answer == *Paths* ]] && return
     echo "influxd: the server has not confirmed the end of the restore: see its log" >&2
     return 1

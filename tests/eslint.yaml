@@ -3,8 +3,8 @@ extends: eslint:recommended
 env: {es2022: true}
 parserOptions: {sourceType: module}
 overrides:
-  - files: ["lib/net/page/**"]
+  - files: ["lib/page/**"]
     env: {browser: true}
   - files: ["*"]
-    excludedFiles: ["lib/net/page/**"]
+    excludedFiles: ["lib/page/**"]
     env: {node: true}

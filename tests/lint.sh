@@ -167,22 +167,22 @@ javascript_types() {
 }
 
 # Includes run one way: from a folder to itself and to those before it in this list. A folder that has sub-folders stands
-# after them: its own files are their front door. net/http stands early, as it knows nothing of what it serves.
+# after them: its own files are their front door. http stands early, as it knows nothing of what it serves.
 # Some sub-folders only group the files of one layer by subject: folder() names them.
 layers() {
-    git grep -nE '^#include "[a-z/]+/[a-z0-9_]+\.h"' -- 'lib/*.c' 'lib/*.h' | awk -F'[:"]' '
+    git grep -nE '^#include "[a-z_/]+/[a-z0-9_]+\.h"' -- 'lib/*.c' 'lib/*.h' | awk -F'[:"]' '
         function folder(path) {
             sub("/[^/]*$", "", path)
-            if (path ~ "^(table/|query/exec/|net/http/|cluster/(inventory|recovery|health|cardinality)$)")
+            if (path ~ "^(table/|query/exec/|http/|cluster/(inventory|recovery|health|cardinality)$)")
                 sub("/[^/]*$", "", path)
             return path
         }
         BEGIN {
-            n = split("base sys pool raft net/http net/page codec format table meta influxql " \
+            n = split("base sys pool raft http page codec format table meta influxql " \
                 "store/memory store/inventory store/disk store/read store/compact " \
                 "store/engine store/inspect backup " \
                 "query/context query/expr query/plan query/exec query/show query/change query " \
-                "result net/api net/client net/objects net/backup proxy proxy/mirror net/inlet " \
+                "result api client objects backup_port proxy proxy/mirror inlet " \
                 "cluster/state cluster/transfer cluster/sharding cluster cluster/routes ship move edit cli", order, " ")
             for (i = 1; i <= n; i++) rank[order[i]] = i
         }
@@ -197,7 +197,7 @@ layers() {
 no_circles() {
     local folder source
     [ -d "$BUILD/lib" ] || { echo "nothing is built in $BUILD" && return 1; }
-    for folder in lib/{base,codec,table,backup,result,net,proxy,cluster,ship,move,cli,query} \
+    for folder in lib/{base,codec,table,backup,result,http,api,client,objects,backup_port,inlet,proxy,cluster,ship,move,cli,query} \
         cmd/*; do
         for source in $(git ls-files "$folder/*.c"); do
             nm "$BUILD/${source%.c}.o" | awk -v file="$source" 'NF > 1 {print file, $(NF - 1), $NF}'
@@ -211,9 +211,9 @@ no_circles() {
 one_mechanism() {
     git grep -nE 'pthread_(create|join)\(|\b(nano|u)?sleep\(|# TYPE' -- 'lib/*.c' 'cmd/*.c' |
         grep -vE '^lib/base/(job|wait|metric)\.c:' | none || return
-    # Only lib/net/client and its ping interpret a server's error statuses; pools have their own.
+    # Only lib/client and its ping interpret a server's error statuses; pools have their own.
     git grep -nE 'status (/ 100|[=!<>]=? [345][0-9]{2}\b)' -- 'lib/*.c' 'cmd/*.c' |
-        grep -vE '^lib/(net/(client|api|http)/|pool/|sys/liveness)' | none || return
+        grep -vE '^lib/((client|api|http)/|pool/|sys/liveness)' | none || return
     # These callbacks of a sink may be NULL.
     git grep -nE '(->|\.)(statement|series)_(begin|end)\(' -- 'lib/*.c' 'cmd/*.c' | none
 }
@@ -224,7 +224,7 @@ message_searches() {
     local message='[^,]*\b(msg|message|cause|warnings?|fault|why|error|trouble|hints)\b'
     local phrase='[^;"]*("[^"]*[a-z] [a-zA-Z]|TSM_(INCOMPLETE|LEFT_OUT|UNREADABLE|\w+_CURE)\b)'
     local allowed=(
-        -e '^lib/(sys/(curl_library|liveness)|net/http/gzip)\.c:.*\(why, ' # of libcurl and zlib
+        -e '^lib/(sys/(curl_library|liveness)|http/gzip)\.c:.*\(why, ' # of libcurl and zlib
         -e 'DENSE_MARK|" adoption begin:"|"at s3://"|"verify repair '      # not messages
         -e 'cause.msg, (g->work|"csv: ")|cause, " --"|message, path, n'    # to reword a message
     )

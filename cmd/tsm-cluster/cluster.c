@@ -1,5 +1,5 @@
 /* tsm-cluster/cluster.c: what the commands of tsm-cluster have in common. */
-#include "net/client/daemon.h"
+#include "client/daemon.h"
 #include "tsm-cluster/cluster.h"
 
 #include <stdarg.h>

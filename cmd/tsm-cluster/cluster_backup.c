@@ -9,7 +9,7 @@
 #include "backup/renewal.h"
 #include "backup/rescue.h"
 #include "cli/server.h"
-#include "net/client/remote_copy.h"
+#include "client/remote_copy.h"
 #include "tsm-cluster/cluster.h"
 #include "ship/ship.h"
 #include "ship/suspect.h"

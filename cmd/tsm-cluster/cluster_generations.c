@@ -1,7 +1,7 @@
 /* tsm-cluster/cluster_generations.c: updates a backup in place, or adds a dated generation. */
 #include "backup/generations.h"
 #include "cli/server.h"
-#include "net/client/remote_reserve.h"
+#include "client/remote_reserve.h"
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"
 

@@ -12,7 +12,7 @@
 #include "meta/meta_db.h"
 #include "meta/placements.h"
 #include "cli/server.h"
-#include "net/client/target.h"
+#include "client/target.h"
 #include "base/banned.h"
 
 #define MAP_TIMEOUT (20 * TSM_SEC)

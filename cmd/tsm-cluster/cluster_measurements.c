@@ -7,7 +7,7 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "cli/server.h"
-#include "net/client/target.h"
+#include "client/target.h"
 #include "result/cell_text.h"
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"

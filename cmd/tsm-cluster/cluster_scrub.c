@@ -6,7 +6,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "cli/server.h"
-#include "net/client/target.h"
+#include "client/target.h"
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"
 

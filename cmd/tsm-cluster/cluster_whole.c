@@ -15,8 +15,8 @@
 #include "base/time.h"
 #include "cli/server.h"
 #include "meta/succession.h"
-#include "net/client/remote_copy.h"
-#include "net/client/remote_reserve.h"
+#include "client/remote_copy.h"
+#include "client/remote_reserve.h"
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"
 

@@ -9,7 +9,7 @@
 #include "cli/dense.h"
 #include "cli/server.h"
 #include "cli/stop.h"
-#include "net/client/client.h"
+#include "client/client.h"
 #include "cli/env_filters.h"
 #include "store/disk/dir_state.h"
 #include "base/banned.h"

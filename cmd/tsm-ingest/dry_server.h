@@ -6,7 +6,7 @@
 #ifndef TSM_CMD_INGEST_DRY_SERVER_H
 #define TSM_CMD_INGEST_DRY_SERVER_H
 
-#include "net/client/client.h"
+#include "client/client.h"
 #include "store/engine/load.h"
 
 struct tsm_dry_server;

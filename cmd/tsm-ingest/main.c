@@ -27,7 +27,7 @@
 #include "cli/server.h"
 #include "cli/stop.h"
 #include "cli/stored_rows.h"
-#include "net/client/remote_writer.h"
+#include "client/remote_writer.h"
 #include "store/disk/data_dir.h"
 #include "store/engine/load.h"
 #include "base/banned.h"

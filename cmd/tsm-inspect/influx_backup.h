@@ -7,7 +7,7 @@
  *   NAME.meta        protobuf: field 1 is meta.db
  *   NAME.sN.tar.gz   the files of shard N, named db/rp/N/…
  *
- * Without -portable it leaves meta.NN (see net/backup/backup.h, answer 1) and db.rp.SHARD.NN, tar
+ * Without -portable it leaves meta.NN (see backup_port/backup.h, answer 1) and db.rp.SHARD.NN, tar
  * archives. NN counts from 00 for each name. Neither kind records whether it was made with -since.
  *
  * For `influx backup` of InfluxDB 2 see tsm-inspect/buckets_manifest.h.

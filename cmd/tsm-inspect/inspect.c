@@ -12,7 +12,7 @@
 #include "base/alloc.h"
 #include "cli/server.h"
 #include "format/import_line.h"
-#include "net/client/daemon.h"
+#include "client/daemon.h"
 #include "result/writer.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/home.h"

@@ -26,7 +26,7 @@
 #include "tsm-inspect/influx_engine.h"
 #include "cli/progress.h"
 #include "meta/expiry.h"
-#include "net/backup/shard_archive.h"
+#include "backup_port/shard_archive.h"
 #include "store/disk/data_dir.h"
 #include "store/engine/retention.h"
 #include "store/inspect/verify_tsm.h"

@@ -5,8 +5,8 @@
 #include "base/time.h"
 #include "cli/asker.h"
 #include "influxql/ast.h"
-#include "net/client/copier.h"
-#include "net/client/remote_query.h"
+#include "client/copier.h"
+#include "client/remote_query.h"
 #include "store/engine/engine.h"
 #include "base/banned.h"
 

@@ -7,7 +7,7 @@
 
 #include "cli/options.h"
 #include "cli/temp_dir.h"
-#include "net/client/client.h"
+#include "client/client.h"
 #include "tsm-inspect/selection.h"
 
 /* Copies the selected points of a database (empty: all but _internal) and policy (empty: all) into a new

@@ -2,7 +2,7 @@
 #ifndef TSM_RAFTD_LISTENER_OPTIONS_H
 #define TSM_RAFTD_LISTENER_OPTIONS_H
 
-#include "net/inlet/listeners.h"
+#include "inlet/listeners.h"
 
 /* Each string holds the values of a repeatable option (TSM_OPT_SEVERAL), one per line. */
 struct listener_options {

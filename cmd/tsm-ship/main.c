@@ -11,7 +11,7 @@
 #include "cli/compact.h"
 #include "cli/keep.h"
 #include "cli/stop.h"
-#include "net/client/client.h"
+#include "client/client.h"
 #include "ship/ship.h"
 #include "store/disk/dir_state.h"
 #include "base/banned.h"

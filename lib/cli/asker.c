@@ -3,7 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
-#include "net/client/remote_query.h"
+#include "client/remote_query.h"
 #include "base/banned.h"
 
 int tsm_ask(struct tsm_asker *a, struct tsm_str text, bool needs_tags, struct tsm_sink *sink,

@@ -5,17 +5,17 @@
 #ifndef TSM_CLI_ASKER_H
 #define TSM_CLI_ASKER_H
 
-#include "net/client/client.h"
+#include "client/client.h"
 #include "query/context/row_sink.h"
 #include "query/query.h"
 
 struct tsm_asker {
     struct tsm_query_options options; /* database and policy also count for a server */
     struct tsm_client *client;        /* NULL: options say what is read */
-    const char *settings;             /* see net/client/remote_query.h */
+    const char *settings;             /* see client/remote_query.h */
 };
 
-/* As tsm_query_run(). needs_tags: see net/client/remote_query.h. */
+/* As tsm_query_run(). needs_tags: see client/remote_query.h. */
 int tsm_ask(struct tsm_asker *a, struct tsm_str text, bool needs_tags, struct tsm_sink *sink,
             uint64_t *rows, struct tsm_err *err);
 

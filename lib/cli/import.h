@@ -5,7 +5,7 @@
 #ifndef TSM_CLI_IMPORT_H
 #define TSM_CLI_IMPORT_H
 
-#include "net/client/remote_writer.h"
+#include "client/remote_writer.h"
 #include "store/engine/engine.h"
 
 /*

@@ -3,7 +3,7 @@
 #define TSM_CLI_LOGIN_H
 
 #include "cli/options.h"
-#include "net/client/client.h"
+#include "client/client.h"
 
 #define TSM_OPT_PASSWORD_FILE(value)                                            \
     {                                                                           \

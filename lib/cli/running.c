@@ -219,7 +219,7 @@ static sigset_t awaited(void)
 }
 
 /* Large pieces of memory go back to the system when freed. Those of writes are used again instead
- * (net/api/spares.h). Each arena of malloc keeps freed memory that no limit counts, and with time
+ * (api/spares.h). Each arena of malloc keeps freed memory that no limit counts, and with time
  * each has served the largest query. So there are two for each CPU in place of glibc's eight, and
  * fewer on a small machine. */
 static void tune_malloc(void)

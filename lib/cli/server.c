@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "cli/asker.h"
-#include "net/client/daemon.h"
+#include "client/daemon.h"
 #include "base/banned.h"
 
 static void log_in(const struct tsm_common *common, struct tsm_client_options *o)

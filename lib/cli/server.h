@@ -7,7 +7,7 @@
 
 #include "base/time.h"
 #include "cli/options.h"
-#include "net/client/client.h"
+#include "client/client.h"
 
 #define TSM_TIMEOUT_DEFAULT (5 * TSM_MINUTE)
 #define TSM_OPT_TIMEOUT(c, ...)                                                            \

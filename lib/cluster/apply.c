@@ -19,7 +19,7 @@
 #include "cluster/subscriptions.h"
 #include "cluster/tap.h"
 #include "meta/split_fields.h"
-#include "net/api/edit.h"
+#include "api/edit.h"
 #include "query/change/change_place.h"
 #include "query/change/canary.h"
 #include "store/engine/import.h"

@@ -56,7 +56,7 @@
 #define TSM_CLUSTER_DATA_NODE_H
 
 #include "cluster/state/node.h"
-#include "net/client/client.h"
+#include "client/client.h"
 
 struct tsm_identity;
 
@@ -95,7 +95,7 @@ struct tsm_data_node_options {
     uint64_t max_series;         /* of each database; 0: no limit */
     bool ingress;                /* counts points by measurement (cluster/health/ingress.h) */
     bool no_subscribers;         /* subscriptions get no points */
-    size_t subscriber_memory;    /* these two: net/client/subscribers.h */
+    size_t subscriber_memory;    /* these two: client/subscribers.h */
     int64_t subscriber_timeout;
     /* Of a member of a group (raft/node.h); address NULL, or identity NULL: it has no peers. */
     const char *address, *raft_bind, *join;

@@ -4,7 +4,7 @@
 
 #include "base/num.h"
 #include "cluster/data_node_impl.h"
-#include "net/api/edit.h"
+#include "api/edit.h"
 #include "query/change/canary.h"
 #include "base/banned.h"
 

@@ -7,7 +7,7 @@
 #include "cluster/group.h"
 #include "cluster/health/health.h"
 #include "meta/expiry.h"
-#include "net/api/freshness.h"
+#include "api/freshness.h"
 #include "query/rollup_records.h"
 #include "store/disk/expiry_clock.h"
 #include "store/engine/retention.h"

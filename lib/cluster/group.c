@@ -12,7 +12,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
-#include "net/api/freshness.h"
+#include "api/freshness.h"
 #include "base/banned.h"
 
 enum { WAIT_MS = 5000 /* for an entry */ };

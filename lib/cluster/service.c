@@ -14,7 +14,7 @@
 #include "cluster/group.h"
 #include "cluster/health/health.h"
 #include "cluster/cardinality/series_limit.h"
-#include "net/api/edit.h"
+#include "api/edit.h"
 #include "store/inventory/inventory.h"
 #include "base/banned.h"
 

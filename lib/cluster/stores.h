@@ -1,5 +1,5 @@
 /*
- * cluster/stores.h: looks after the stores of a pool (net/objects/objects.h), whose list is in
+ * cluster/stores.h: looks after the stores of a pool (objects/objects.h), whose list is in
  * meta.db.
  *
  * All members of the group ask the stores how they are. The leader does the rest:

@@ -1,9 +1,9 @@
-/* cluster/subscriptions.c: what net/client/subscribers.h needs of a data node. */
+/* cluster/subscriptions.c: what client/subscribers.h needs of a data node. */
 #include "cluster/subscriptions.h"
 
 #include "cluster/data_node_impl.h"
 #include "format/line_fit.h"
-#include "net/api/freshness.h"
+#include "api/freshness.h"
 #include "base/banned.h"
 
 static int render(void *node, struct tsm_str bytes, struct tsm_buf *lines, struct tsm_err *err)

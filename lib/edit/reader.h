@@ -4,7 +4,7 @@
 
 #include "edit/chunk.h"
 #include "edit/command.h"
-#include "net/client/copier.h"
+#include "client/copier.h"
 #include "query/context/row_sink.h"
 
 struct tsm_edit_policy {

@@ -13,7 +13,7 @@
 #define TSM_EDIT_SAVED_H
 
 #include "edit/chunk.h"
-#include "net/http/form.h"
+#include "http/form.h"
 #include "sys/fs.h"
 
 enum tsm_edit_phase {

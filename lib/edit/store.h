@@ -9,7 +9,7 @@
 #define TSM_EDIT_STORE_H
 
 #include "format/line.h"
-#include "net/client/copier.h"
+#include "client/copier.h"
 #include "query/change/claim.h"
 #include "query/change/edit_plan.h"
 #include "query/change/removal.h"

@@ -9,8 +9,8 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "edit/lines.h"
-#include "net/api/edit.h"
-#include "net/client/remote_query.h"
+#include "api/edit.h"
+#include "client/remote_query.h"
 #include "base/banned.h"
 
 enum { LEAST_BYTES = 256 };

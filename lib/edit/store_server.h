@@ -3,7 +3,7 @@
 #define TSM_EDIT_STORE_SERVER_H
 
 #include "edit/store.h"
-#include "net/client/client.h"
+#include "client/client.h"
 
 /* Opens a database on a server. `client` and `database` must outlive s. Requests to a busy server
  * are retried up to the client's time limit. Only an administrator's edit ignores write limits.

@@ -1,7 +1,7 @@
 /*
  * meta/meta_credentials.h: the nodes and proxies that a cluster has enrolled.
  *
- * Each has a random secret (net/client/credential.h); the catalog has its SHA-256. A revoked entry
+ * Each has a random secret (client/credential.h); the catalog has its SHA-256. A revoked entry
  * stays, so that its secret cannot be enrolled again.
  */
 #ifndef TSM_META_CREDENTIALS_H

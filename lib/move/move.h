@@ -3,7 +3,7 @@
 #define TSM_MOVE_H
 
 #include "meta/meta_db.h"
-#include "net/client/client.h"
+#include "client/client.h"
 
 struct tsm_move_progress {
     uint64_t copied, equal; /* field values that were sent, and that were there already */

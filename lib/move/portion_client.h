@@ -10,7 +10,7 @@
 #define TSM_MOVE_PORTION_CLIENT_H
 
 #include "meta/portion.h"
-#include "net/client/target.h"
+#include "client/target.h"
 
 /* The page points into *room, which is reused. The request may point there, too. */
 int tsm_portion_ask(struct tsm_target *t, const struct tsm_portion_request *r, struct tsm_buf *room,

@@ -94,7 +94,7 @@ struct tsm_pool {
 
 struct tsm_pool_options {
     const struct tsm_fs *fs;
-    /* s3://BUCKET/PREFIX, file:///PATH, or stores (net/objects/objects.h) as
+    /* s3://BUCKET/PREFIX, file:///PATH, or stores (objects/objects.h) as
      * http://HOST:PORT,http://HOST:PORT/PREFIX. Behind s3://… there may be parameters, which count
      * where the options below are missing: ?endpoint=URL&region=NAME&path-style&insecure */
     const char *url;

@@ -1,5 +1,5 @@
 /*
- * pool/store_client.h: requests to one store (net/objects/objects.h), by libcurl. Each function
+ * pool/store_client.h: requests to one store (objects/objects.h), by libcurl. Each function
  * tries once. One thread at a time.
  *
  * Codes besides those of the transfer itself: TSM_EBUSY: the store cannot be reached, or has
@@ -60,7 +60,7 @@ int tsm_store_put_bytes(struct tsm_store_client *c, const char *name, struct tsm
 /* TSM_ECORRUPT: the object is too short. */
 int tsm_store_get(struct tsm_store_client *c, const char *name, struct tsm_store_range *range,
                   struct tsm_err *err);
-/* Sends a question (net/objects/scan.h), and appends the answer. TSM_ELIMIT: it is too long. */
+/* Sends a question (objects/scan.h), and appends the answer. TSM_ELIMIT: it is too long. */
 int tsm_store_ask(struct tsm_store_client *c, struct tsm_str question, struct tsm_buf *answer,
                   struct tsm_err *err);
 /* With TSM_ENOTFOUND, o->gone tells whether the store knows that it was removed. */

@@ -6,7 +6,7 @@
 #include "base/time.h"
 #include "base/banned.h"
 
-enum { HELD_MOST = 96 }; /* each keeps one of the server's spare threads (net/api/api.c) */
+enum { HELD_MOST = 96 }; /* each keeps one of the server's spare threads (api/api.c) */
 #define TICK (50 * TSM_MSEC)
 #define LATE (250 * TSM_MSEC) /* without a byte for any query */
 #define SILENT (2 * TSM_SEC)  /* the same; or for one read while bytes come */

@@ -5,7 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
-#include "net/client/answer_msgpack.h"
+#include "client/answer_msgpack.h"
 #include "query/context/row_sink.h"
 #include "query/context/rows_stream.h"
 #include "base/banned.h"

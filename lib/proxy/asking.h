@@ -3,7 +3,7 @@
 #define TSM_PROXY_ASKING_H
 
 #include "base/arena.h"
-#include "net/client/target.h"
+#include "client/target.h"
 #include "query/context/sink.h"
 
 struct tsm_asking {

@@ -9,7 +9,7 @@
 #include "base/time.h"
 #include "meta/meta_growth.h"
 #include "meta/succession.h"
-#include "net/client/credential.h"
+#include "client/credential.h"
 #include "store/disk/expiry_clock.h"
 #include "base/banned.h"
 

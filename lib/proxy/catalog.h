@@ -10,7 +10,7 @@
 #define TSM_PROXY_CATALOG_H
 
 #include "meta/meta_db.h"
-#include "net/api/freshness.h"
+#include "api/freshness.h"
 #include "proxy/servers.h"
 
 /* Asks one server what it has. */

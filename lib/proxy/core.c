@@ -5,7 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/metric.h"
-#include "net/api/call.h"
+#include "api/call.h"
 #include "base/banned.h"
 
 static int backend_meta(void *proxy, const struct tsm_meta **m, struct tsm_err *err)

@@ -3,7 +3,7 @@
 #define TSM_PROXY_CORE_H
 
 #include "base/metric.h"
-#include "net/http/route.h"
+#include "http/route.h"
 #include "proxy/catalog.h"
 
 /* The state that cluster and mirror proxies have in common. It is the first member of either

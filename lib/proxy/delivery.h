@@ -3,9 +3,9 @@
 #ifndef TSM_PROXY_DELIVERY_H
 #define TSM_PROXY_DELIVERY_H
 
-#include "net/api/rejected.h"
+#include "api/rejected.h"
 #include "proxy/parcel.h"
-#include "net/client/target.h"
+#include "client/target.h"
 
 enum tsm_delivery_end {
     TSM_DELIVERY_DONE,

@@ -2,7 +2,7 @@
 #ifndef TSM_PROXY_EDITS_H
 #define TSM_PROXY_EDITS_H
 
-#include "net/api/edit.h"
+#include "api/edit.h"
 #include "proxy/group_lanes.h"
 #include "proxy/placer.h"
 

@@ -10,7 +10,7 @@
 #include "base/wait.h"
 #include "format/reason.h"
 #include "influxql/parser.h"
-#include "net/api/spares.h"
+#include "api/spares.h"
 #include "proxy/edits.h"
 #include "proxy/placer.h"
 #include "proxy/router.h"

@@ -3,7 +3,7 @@
 #ifndef TSM_PROXY_MAP_ROUTE_H
 #define TSM_PROXY_MAP_ROUTE_H
 
-#include "net/api/call.h"
+#include "api/call.h"
 #include "proxy/servers.h"
 
 struct tsm_routes tsm_proxy_map_route(struct tsm_servers *servers);

@@ -12,7 +12,7 @@
 #include "format/line.h"
 #include "format/write_id.h"
 #include "meta/meta_db.h"
-#include "net/api/rejected.h"
+#include "api/rejected.h"
 
 enum tsm_parcel_kind {
     TSM_PARCEL_POINTS = 1, /* content: line protocol with times in nanoseconds */

@@ -3,8 +3,8 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
-#include "net/api/call.h"
-#include "net/api/routes.h"
+#include "api/call.h"
+#include "api/routes.h"
 #include "proxy/core.h"
 #include "proxy/groups.h"
 #include "proxy/relay.h"

@@ -1,6 +1,6 @@
 /*
- * proxy/proxy.h: tsm-proxy: InfluxDB's HTTP API over other servers. It is the API of net/api over
- * another service (net/api/service.h): one whose points go into queues.
+ * proxy/proxy.h: tsm-proxy: InfluxDB's HTTP API over other servers. It is the API of api over
+ * another service (api/service.h): one whose points go into queues.
  *
  *   proxy.c     the service for a cluster; mirror/: that for --backend; core.c: what they share
  *   parcel.c    what goes to a target
@@ -17,8 +17,8 @@
 #ifndef TSM_PROXY_PROXY_H
 #define TSM_PROXY_PROXY_H
 
-#include "net/api/service.h"
-#include "net/client/client.h"
+#include "api/service.h"
+#include "client/client.h"
 #include "sys/fs.h"
 
 struct tsm_proxy_options {

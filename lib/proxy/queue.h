@@ -14,8 +14,8 @@
 #define TSM_PROXY_QUEUE_H
 
 #include "proxy/drain.h"
-#include "net/api/rejected.h"
-#include "net/client/target.h"
+#include "api/rejected.h"
+#include "client/target.h"
 #include "sys/fs.h"
 
 /* What became of a parcel. Texts are valid until tsm_delivered_fn returns. */

@@ -9,8 +9,8 @@
 #ifndef TSM_PROXY_SCOPE_H
 #define TSM_PROXY_SCOPE_H
 
-#include "net/api/service.h"
-#include "net/client/target.h"
+#include "api/service.h"
+#include "client/target.h"
 
 struct tsm_scope_group {
     uint64_t number;

@@ -6,7 +6,7 @@
 #ifndef TSM_PROXY_WATCH_H
 #define TSM_PROXY_WATCH_H
 
-#include "net/client/target.h"
+#include "client/target.h"
 #include "query/query.h"
 
 struct tsm_watch_options {             /* all but `first` outlives the watch */

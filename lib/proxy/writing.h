@@ -4,7 +4,7 @@
 #define TSM_PROXY_WRITING_H
 
 #include "meta/split_fields.h"
-#include "net/api/service.h"
+#include "api/service.h"
 #include "proxy/queue.h"
 
 struct tsm_writing;

@@ -7,7 +7,7 @@
  * two neighbours become one.
  *
  * A curve has a gap at a row without values, and where two points are more than GAP times as far
- * apart as is usual on both sides. The page has the same rule (net/page/chart.js).
+ * apart as is usual on both sides. The page has the same rule (page/chart.js).
  */
 #include <math.h>
 #include <stdio.h>

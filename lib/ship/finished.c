@@ -4,7 +4,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "format/tsm_reader.h"
-#include "net/client/daemon.h"
+#include "client/daemon.h"
 #include "ship/impl.h"
 #include "ship/suspect.h"
 #include "store/compact/compaction_plan.h"

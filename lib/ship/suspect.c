@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/alloc.h"
-#include "net/client/daemon.h"
+#include "client/daemon.h"
 #include "ship/impl.h"
 #include "base/banned.h"
 

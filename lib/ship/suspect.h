@@ -4,7 +4,7 @@
 #define TSM_SHIP_SUSPECT_H
 
 #include "backup/manifest.h"
-#include "net/client/target.h"
+#include "client/target.h"
 
 struct tsm_suspect {
     struct tsm_target *member; /* the node to notify; NULL for the daemon of `dir`, if one runs */

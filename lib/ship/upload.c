@@ -4,7 +4,7 @@
 #include "backup/layout.h"
 #include "backup/pin.h"
 #include "backup/renewal.h"
-#include "net/client/remote_reserve.h"
+#include "client/remote_reserve.h"
 #include "ship/impl.h"
 #include "store/disk/dir_state.h"
 #include "base/banned.h"

@@ -9,7 +9,7 @@
 
 #include "sys/progress.h"
 
-/* GET /ping times out after this long. net/client waits longer if it has only one server. */
+/* GET /ping times out after this long. client waits longer if it has only one server. */
 enum { TSM_PING_SECONDS = 5 };
 
 enum tsm_ping {

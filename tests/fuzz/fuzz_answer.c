@@ -2,7 +2,7 @@
  * sink's calls nest as they should. */
 #include <stdlib.h>
 
-#include "net/client/answer_msgpack.h"
+#include "client/answer_msgpack.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/utf8.h"
-#include "net/api/bind.h"
-#include "net/http/form.h"
-#include "net/http/gzip.h"
+#include "api/bind.h"
+#include "http/form.h"
+#include "http/gzip.h"
 #include "influxql/redact.h"
 #include "influxql/parser.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/map.h"
 #include "base/time.h"
-#include "net/api/prometheus.h"
+#include "api/prometheus.h"
 #include "influxql/parser.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

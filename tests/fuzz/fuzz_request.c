@@ -18,8 +18,8 @@
 #include "base/time.h"
 #include "cluster/data_node.h"
 #include "grammar.h"
-#include "net/api/api.h"
-#include "net/http/form.h"
+#include "api/api.h"
+#include "http/form.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 const char *__lsan_default_suppressions(void);

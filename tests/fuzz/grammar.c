@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "net/http/form.h"
-#include "net/http/gzip.h"
+#include "http/form.h"
+#include "http/gzip.h"
 
 enum {
     CHOICES_MAX = 32,

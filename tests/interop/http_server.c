@@ -14,8 +14,8 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "cluster/data_node.h"
-#include "net/api/api.h"
-#include "net/page/page.h"
+#include "api/api.h"
+#include "page/page.h"
 
 #include "base/banned.h"
 

@@ -13,14 +13,14 @@ ROOT = Path(__file__).resolve().parents[2]
 READERS = {
     r"table/|cli/csv_input|store/engine/load|query/hints": "ingest query",
     r"edit/|query/change/(canary|edit_plan)": "edit",
-    r"backup/(renewal|folder|generations)|net/client/daemon": "cluster",
+    r"backup/(renewal|folder|generations)|client/daemon": "cluster",
     r"backup/rescue": "cluster inspect ship",
     r"cli/(compact_dense|dense)": "compact",
-    r"net/http/server": "raftd",  # It adds the name that the option has in a proxy.
+    r"http/server": "raftd",  # It adds the name that the option has in a proxy.
     r"cli/security": "raftd proxy",
-    r"cli/(login|running|influx_)|net/(http|api)/|net/client/credential|result/": "raftd proxy",
-    r"cluster/|raft/|net/(inlet|objects)/|net/client/subscribers": "raftd",
-    r"net/client/client": "cluster edit ingest inspect query",
+    r"cli/(login|running|influx_)|^(http|api)/|client/credential|result/": "raftd proxy",
+    r"cluster/|raft/|^(inlet|objects)/|client/subscribers": "raftd",
+    r"client/client": "cluster edit ingest inspect query",
     r"store/disk/room": "ingest raftd",
     r"store/inspect/": "inspect",
     r"proxy/": "proxy",

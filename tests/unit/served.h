@@ -8,7 +8,7 @@
 #include <pthread.h>
 #include <stdbool.h>
 
-#include "net/api/api.h"
+#include "api/api.h"
 
 /* What becomes of writes: taken, refused, of unknown outcome, partly refused, or answered by release_pending(). */
 enum served_mode { TAKE, BUSY, UNKNOWN, REJECT, LATER };

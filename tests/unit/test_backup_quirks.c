@@ -17,7 +17,7 @@
 #include "backup/pin.h"
 #include "base/time.h"
 #include "format/tsm_reader.h"
-#include "net/backup/shard_archive.h"
+#include "backup_port/shard_archive.h"
 #include "quirk_fs.h"
 #include "shard_maker.h"
 #include "shard_state.h"

@@ -13,8 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "net/api/routes.h"
-#include "net/http/request.h"
+#include "api/routes.h"
+#include "http/request.h"
 #include "query/change/password.h"
 #include "served.h"
 

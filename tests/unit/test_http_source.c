@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "net/client/client.h"
+#include "client/client.h"
 #include "query/change/directory.h"
 #include "query/change/password.h"
 #include "query/context/rows_stream.h"

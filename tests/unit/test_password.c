@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
-#include "net/api/password_cache.h"
+#include "api/password_cache.h"
 #include "query/change/password.h"
 
 #include "base/banned.h"

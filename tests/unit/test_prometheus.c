@@ -13,7 +13,7 @@
 #include "base/account.h"
 #include "base/map.h"
 #include "base/protobuf.h"
-#include "net/api/prometheus.h"
+#include "api/prometheus.h"
 
 static void label(struct tsm_buf *series, const char *name, const char *value)
 {

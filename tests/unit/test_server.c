@@ -24,8 +24,8 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "base/wait.h"
-#include "net/api/call.h"
-#include "net/http/request.h"
+#include "api/call.h"
+#include "http/request.h"
 #include "served.h"
 #include "temp_dir.h"
 

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/time.h"
-#include "net/objects/object_dir.h"
+#include "objects/object_dir.h"
 #include "pool/store_order.h"
 #include "pool/store_token.h"
 #include "temp_dir.h"

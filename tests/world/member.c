@@ -13,7 +13,7 @@
 #include "backup/folder.h"
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/data_node_impl.h"
-#include "net/api/api.h"
+#include "api/api.h"
 #include "network.h"
 #include "odd_snappy.h"
 #include "process.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/time.h"
-#include "net/client/remote_query.h"
+#include "client/remote_query.h"
 #include "process.h"
 #include "proxy/core.h"
 #include "taker.h"

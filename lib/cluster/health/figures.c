@@ -10,7 +10,7 @@
 #include "cluster/health/ingress.h"
 #include "cluster/cardinality/series_census.h"
 #include "cluster/stores.h"
-#include "net/client/subscriber_figures.h"
+#include "client/subscriber_figures.h"
 #include "query/context/process_stats.h"
 #include "base/banned.h"
 

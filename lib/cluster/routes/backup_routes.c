@@ -4,7 +4,7 @@
 #include "base/pack.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/routes/cluster_routes.h"
-#include "net/api/call.h"
+#include "api/call.h"
 #include "base/banned.h"
 
 static bool has_number(const struct tsm_request *r, const char *name, uint64_t *v)

@@ -3,7 +3,7 @@
 #define TSM_CLUSTER_ROUTES_H
 
 #include "cluster/data_node.h"
-#include "net/http/route.h"
+#include "http/route.h"
 
 /*
  * GET  /cluster/status            the group as JSON. groups=all adds the other groups; groups=own

@@ -3,9 +3,9 @@
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/sharding/sharding.h"
 #include "meta/meta_growth.h"
-#include "net/api/audit.h"
-#include "net/api/call.h"
-#include "net/api/freshness.h"
+#include "api/audit.h"
+#include "api/call.h"
+#include "api/freshness.h"
 #include "base/banned.h"
 
 static void answer(struct tsm_request *r, int rc, const struct tsm_err *err)

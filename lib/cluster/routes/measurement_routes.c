@@ -6,7 +6,7 @@
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/sharding/type_answers.h"
 #include "meta/succession.h"
-#include "net/api/call.h"
+#include "api/call.h"
 #include "store/read/key_facts.h"
 #include "base/banned.h"
 

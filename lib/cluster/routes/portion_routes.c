@@ -10,8 +10,8 @@
 #include "codec/block.h"
 #include "influxql/parser.h"
 #include "meta/split_fields.h"
-#include "net/api/audit.h"
-#include "net/api/call.h"
+#include "api/audit.h"
+#include "api/call.h"
 #include "store/engine/page.h"
 #include "base/banned.h"
 

@@ -2,7 +2,7 @@
 #ifndef TSM_CLUSTER_PORTION_ROUTES_H
 #define TSM_CLUSTER_PORTION_ROUTES_H
 
-#include "net/http/route.h"
+#include "http/route.h"
 
 void tsm_cluster_post_portion_read(struct tsm_request *r);
 void tsm_cluster_post_portion_change(struct tsm_request *r);

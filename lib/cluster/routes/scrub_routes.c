@@ -2,7 +2,7 @@
 #include "base/num.h"
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/inventory/scrub.h"
-#include "net/api/call.h"
+#include "api/call.h"
 #include "base/banned.h"
 
 static int answer(struct tsm_request *r, struct tsm_err *err)

@@ -5,7 +5,7 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/inventory/files.h"
 #include "cluster/readers.h"
-#include "net/api/call.h"
+#include "api/call.h"
 #include "base/banned.h"
 
 static const char *leader_of(const struct tsm_raft_group_member *members, size_t n)

@@ -2,7 +2,7 @@
 #include "base/alloc.h"
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/stores.h"
-#include "net/api/call.h"
+#include "api/call.h"
 #include "base/banned.h"
 
 static void change(struct tsm_request *r,

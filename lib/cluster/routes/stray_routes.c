@@ -3,7 +3,7 @@
 
 #include "cluster/sharding/sharding.h"
 #include "cluster/routes/cluster_routes.h"
-#include "net/api/call.h"
+#include "api/call.h"
 #include "proxy/watch.h"
 #include "base/banned.h"
 

@@ -4,7 +4,7 @@
 #include "cluster/sharding/sharding.h"
 #include "cluster/routes/cluster_routes.h"
 #include "meta/meta_credentials.h"
-#include "net/api/call.h"
+#include "api/call.h"
 #include "base/banned.h"
 
 /* A credential must not bring about another one, which would outlast its revocation. */

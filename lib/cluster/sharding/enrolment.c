@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "meta/meta_credentials.h"
-#include "net/api/freshness.h"
+#include "api/freshness.h"
 #include "base/banned.h"
 
 static int propose(struct tsm_sharding *n, struct tsm_map_edit *e, struct tsm_err *err)

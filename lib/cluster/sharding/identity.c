@@ -7,7 +7,7 @@
 #include "base/time.h"
 #include "meta/addressee.h"
 #include "meta/succession.h"
-#include "net/client/target.h"
+#include "client/target.h"
 #include "base/banned.h"
 
 #define NOT_MOUNTED "; is a disk not mounted?"

@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "base/group_id.h"
 #include "base/time.h"
-#include "net/api/edit.h"
+#include "api/edit.h"
 #include "proxy/groups.h"
 #include "proxy/router.h"
 #include "proxy/scope.h"

@@ -7,8 +7,8 @@
 
 #include "base/job.h"
 #include "cluster/state/node.h"
-#include "net/client/credential.h"
-#include "net/client/target.h"
+#include "client/credential.h"
+#include "client/target.h"
 
 struct tsm_sharding {
     /* The parts of the data node that the sharding code may use: */

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "base/time.h"
-#include "net/client/target.h"
+#include "client/target.h"
 #include "base/banned.h"
 
 enum { CONNECT_SECONDS = 3, ANSWER_SECONDS = 5 };

@@ -5,7 +5,7 @@
 #include <pthread.h>
 
 #include "cluster/state/entry.h"
-#include "net/api/service.h"
+#include "api/service.h"
 #include "raft/node.h"
 #include "store/engine/engine.h"
 
@@ -69,7 +69,7 @@ uint64_t tsm_node_group_id(struct tsm_data_node *n); /* Returns 0 before the nod
 /* Gets the catalog with all changes acknowledged by the group. Release *m with tsm_meta_unref(). */
 int tsm_node_read_meta(struct tsm_data_node *n, const struct tsm_meta **m, struct tsm_err *err);
 /* Waits up to 2 seconds for the responsive followers to apply the last catalog change, and then
- * until all leases to use a cached copy of the old catalog have ended (net/api/freshness.h). */
+ * until all leases to use a cached copy of the old catalog have ended (api/freshness.h). */
 void tsm_node_await_copies(struct tsm_data_node *n);
 /* On the leader, proposes the highest feature version that all members support. */
 void tsm_node_raise_level(struct tsm_data_node *n);

@@ -7,7 +7,7 @@
 
 #include "base/time.h"
 #include "influxql/ast.h"
-#include "net/client/copier.h"
+#include "client/copier.h"
 #include "proxy/asking.h"
 #include "proxy/mirror/mirrors.h"
 #include "proxy/delivery.h"

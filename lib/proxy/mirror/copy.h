@@ -4,7 +4,7 @@
 #define TSM_PROXY_COPY_H
 
 #include "meta/meta_db.h"
-#include "net/client/target.h"
+#include "client/target.h"
 
 /* tsm_shown_catalog() with what only a daemon of ours tells: write limits in any dialect, and the
  * name of a default policy that was dropped. remarks: as below. Release *m in any case. */

@@ -4,9 +4,9 @@
 #include <inttypes.h>
 
 #include "base/time.h"
-#include "net/api/api.h"
-#include "net/api/call.h"
-#include "net/http/request.h"
+#include "api/api.h"
+#include "api/call.h"
+#include "http/request.h"
 #include "proxy/mirror/copy.h"
 #include "result/cell_text.h"
 #include "base/banned.h"

@@ -13,7 +13,7 @@
 #ifndef TSM_PROXY_HOLDINGS_H
 #define TSM_PROXY_HOLDINGS_H
 
-#include "net/client/target.h"
+#include "client/target.h"
 #include "sys/fs.h"
 
 enum tsm_holding {

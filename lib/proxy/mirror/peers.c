@@ -8,7 +8,7 @@
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/time.h"
-#include "net/client/target.h"
+#include "client/target.h"
 #include "base/banned.h"
 
 enum { PATIENCE_MS = 1000 };
