@@ -84,7 +84,7 @@ static bool refuse(struct tsm_request *r, const char *text)
         tsm_audit_failed_login(r, m && tsm_meta_user(m, c.user) ? c.user : TSM_STR(""), text);
     }
     TSM_API_COUNT(tsm_call(r)->api, auth_failures, 1);
-    tsm_request_error(r, MHD_HTTP_UNAUTHORIZED, "%s", text);
+    tsm_request_error(r, TSM_HTTP_UNAUTHORIZED, "%s", text);
     return false;
 }
 
@@ -441,7 +441,7 @@ bool tsm_call_need_admin(struct tsm_request *r)
     if (tsm_access_is_admin(tsm_call(r)->meta, r->user))
         return true;
     bool has_admin = tsm_access_has_admin(tsm_call(r)->meta);
-    tsm_request_error(r, MHD_HTTP_FORBIDDEN, "only an admin may do this%s",
+    tsm_request_error(r, TSM_HTTP_FORBIDDEN, "only an admin may do this%s",
                       has_admin ? "" : ", and the first administrator has not been created yet");
     if (!has_admin)
         tsm_call_add_reason(r, TSM_REASON_NO_ADMIN);

@@ -23,7 +23,7 @@ struct tsm_bucket tsm_bucket_of(struct tsm_str name)
 bool tsm_bucket_enter(struct tsm_request *r)
 {
     if (tsm_call_asks_rights(r) && !r->user.n)
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "user is required");
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "user is required");
     else
         (void)tsm_call_catch_up(r); /* a failure sets the answer */
     return !r->status && tsm_call_need_meta(r);
@@ -33,7 +33,7 @@ const struct tsm_rp *tsm_bucket_find(struct tsm_request *r, struct tsm_bucket b,
 {
     const struct tsm_meta *m = tsm_call(r)->meta;
     if (tsm_call_asks_rights(r) && !tsm_access_database(m, r->user, privilege, b.database)) {
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "\"%.*s\" is not authorized: requires %s on %.*s",
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "\"%.*s\" is not authorized: requires %s on %.*s",
                           (int)r->user.n, r->user.p, tsm_privilege_name(privilege),
                           (int)b.database.n, b.database.p);
         return NULL;
@@ -41,7 +41,7 @@ const struct tsm_rp *tsm_bucket_find(struct tsm_request *r, struct tsm_bucket b,
     const struct tsm_database *db = tsm_meta_database(m, b.database);
     const struct tsm_rp *rp = db ? tsm_meta_rp(db, b.rp) : NULL;
     if (!rp)
-        tsm_request_error(r, MHD_HTTP_NOT_FOUND, "bucket not found: \"%.*s/%.*s\"",
+        tsm_request_error(r, TSM_HTTP_NOT_FOUND, "bucket not found: \"%.*s/%.*s\"",
                           (int)b.database.n, b.database.p, (int)b.rp.n, b.rp.p);
     return rp;
 }
@@ -51,13 +51,13 @@ json_t *tsm_bucket_body(struct tsm_request *r)
     enum { LONGEST = 1 << 20 };
     json_error_t error;
     if (r->body.len > LONGEST) {
-        tsm_request_error(r, MHD_HTTP_CONTENT_TOO_LARGE, "Request Entity Too Large");
+        tsm_request_error(r, TSM_HTTP_CONTENT_TOO_LARGE, "Request Entity Too Large");
         return NULL;
     }
     json_t *body = json_loadb(tsm_buf_cstr(&r->body), r->body.len, JSON_REJECT_DUPLICATES, &error);
     if (json_is_object(body))
         return body;
-    tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "cannot parse request body: %s",
+    tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "cannot parse request body: %s",
                       body ? "not an object" : error.text);
     json_decref(body);
     return NULL;
@@ -69,7 +69,7 @@ bool tsm_bucket_text(struct tsm_request *r, const json_t *body, const char *name
     const json_t *v = json_object_get(body, name);
     *text = tsm_str(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
     if (v && !json_is_null(v) && !json_is_string(v))
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s must be a string", name);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s must be a string", name);
     return !r->status;
 }
 
@@ -177,9 +177,9 @@ bool tsm_bucket_change(struct tsm_request *r, struct tsm_str database, struct ts
     } else if (r->status) {
         /* another server has answered */
     } else if (rc == TSM_EACCESS) {
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "%s", err.msg);
     } else if (rc == TSM_EQUERY || rc == TSM_EPARSE) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err.msg);
     } else {
         tsm_request_failed(r, rc, err.msg);
     }

@@ -14,7 +14,7 @@ struct deletion {
 
 static bool refuse(const struct deletion *d, const char *why, const char *detail)
 {
-    tsm_request_error(d->r, MHD_HTTP_BAD_REQUEST, "delete - %s%s", why, detail);
+    tsm_request_error(d->r, TSM_HTTP_BAD_REQUEST, "delete - %s%s", why, detail);
     return false;
 }
 
@@ -110,7 +110,7 @@ static void work(struct tsm_request *r)
         tsm_buf_str(&text, d.measurement.len ? tsm_buf_view(&d.measurement) : TSM_STR("/.*/"));
         tsm_buf_str(&text, tsm_buf_view(&d.condition));
         if (tsm_bucket_change(r, b.database, tsm_buf_view(&text)))
-            tsm_request_status(r, MHD_HTTP_OK);
+            tsm_request_status(r, TSM_HTTP_OK);
     }
     json_decref(body);
     tsm_buf_release(&text);

@@ -10,7 +10,7 @@
 
 static bool refuse(struct tsm_request *r, const char *why)
 {
-    tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "buckets - %s", why);
+    tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "buckets - %s", why);
     return false;
 }
 
@@ -98,7 +98,7 @@ static void list(struct tsm_request *r)
     int64_t seen = 0, listed = 0;
     if (!read_page(r, &p))
         return;
-    begin_answer(r, MHD_HTTP_OK);
+    begin_answer(r, TSM_HTTP_OK);
     tsm_buf_puts(&r->text, "{\"buckets\":[");
     for (size_t i = 0; i < m->ndatabases; i++) {
         const struct tsm_database *db = &m->databases[i];
@@ -179,7 +179,7 @@ static bool print_creation(struct tsm_request *r, const json_t *body, struct tsm
 static bool is_admin(struct tsm_request *r)
 {
     if (tsm_call_asks_rights(r) && !tsm_access_is_admin(tsm_call(r)->meta, r->user))
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "buckets - requires admin privilege");
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "buckets - requires admin privilege");
     return !r->status;
 }
 
@@ -190,7 +190,7 @@ static void create(struct tsm_request *r)
     json_t *body = is_admin(r) ? tsm_bucket_body(r) : NULL;
     if (body && read_name(r, body, &b) && print_creation(r, body, b, &text) &&
         tsm_bucket_change(r, b.database, tsm_buf_view(&text)))
-        show(r, b, MHD_HTTP_CREATED);
+        show(r, b, TSM_HTTP_CREATED);
     json_decref(body);
     tsm_buf_release(&text);
 }
@@ -201,7 +201,7 @@ static void alter(struct tsm_request *r, struct tsm_bucket b)
     json_t *body = is_admin(r) ? tsm_bucket_body(r) : NULL;
     name_policy(&text, "ALTER", b);
     if (body && add_rule(r, body, &text) && tsm_bucket_change(r, b.database, tsm_buf_view(&text)))
-        show(r, b, MHD_HTTP_OK);
+        show(r, b, TSM_HTTP_OK);
     json_decref(body);
     tsm_buf_release(&text);
 }
@@ -212,7 +212,7 @@ static void drop(struct tsm_request *r, struct tsm_bucket b)
     name_policy(&text, "DROP", b);
     if (tsm_bucket_find(r, b, TSM_PRIVILEGE_WRITE) &&
         tsm_bucket_change(r, b.database, tsm_buf_view(&text)))
-        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_request_status(r, TSM_HTTP_OK);
     tsm_buf_release(&text);
 }
 
@@ -229,14 +229,14 @@ static void serve_one(struct tsm_request *r)
     if (!is_complete(r, b))
         return;
     if (memchr(b.rp.p, '/', b.rp.n))
-        tsm_request_error(r, MHD_HTTP_METHOD_NOT_ALLOWED,
+        tsm_request_error(r, TSM_HTTP_METHOD_NOT_ALLOWED,
                           "buckets have no labels, members or owners");
     else if (tsm_str_eq(r->method, TSM_STR("PATCH")))
         alter(r, b);
     else if (tsm_str_eq(r->method, TSM_STR("DELETE")))
         drop(r, b);
     else
-        show(r, b, MHD_HTTP_OK);
+        show(r, b, TSM_HTTP_OK);
 }
 
 static void work(struct tsm_request *r)

@@ -132,9 +132,9 @@ static void check_accepted(struct tsm_request *r, const struct tsm_service *s)
                   !tsm_str_eq(tsm_parameter(&r->url, TSM_STR("local")), TSM_STR("true"));
     int rc = s->accept(s->ctx, tsm_request_field(r, "X-Tsm-For"), points ? &by : NULL, &err);
     if (rc == TSM_ECONFLICT)
-        tsm_request_error(r, MHD_HTTP_MISDIRECTED_REQUEST, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_MISDIRECTED_REQUEST, "%s", err.msg);
     else if (rc == TSM_EUSAGE)
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err.msg);
     else if (rc != TSM_OK)
         tsm_request_failed(r, rc, err.msg);
 }
@@ -278,7 +278,7 @@ bool tsm_call_enter(struct tsm_request *r)
     if (rc == TSM_OK)
         rc = tsm_call_check_map(r, true, &err);
     if (rc == TSM_EUSAGE)
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err.msg);
     else if (rc != TSM_OK)
         tsm_request_failed(r, rc, err.msg);
     return rc == TSM_OK;
@@ -349,7 +349,7 @@ void tsm_call_stream(struct tsm_request *r)
         r, (struct tsm_stream_options){gzip, &tsm_call(r)->api->overflow, is_in_way, stuck});
     if (gzip)
         tsm_request_header(r, "Content-Encoding", TSM_STR("gzip"));
-    r->status = MHD_HTTP_OK;
+    r->status = TSM_HTTP_OK;
     tsm_call_add_index(r);
     tsm_request_answer(r);
 }
@@ -372,8 +372,8 @@ static void mask_signal_words(int status, char *text, size_t n)
         const char *words;
         int meant; /* the status whose text may begin with them */
     } signals[] = {
-        {"database not found", MHD_HTTP_NOT_FOUND},
-        {"retention policy not found", MHD_HTTP_INTERNAL_SERVER_ERROR},
+        {"database not found", TSM_HTTP_NOT_FOUND},
+        {"retention policy not found", TSM_HTTP_INTERNAL_SERVER_ERROR},
         {"hinted handoff queue not empty", 0},
         {"points beyond retention policy", 0},
         {"partial write", 0},
@@ -396,7 +396,7 @@ void tsm_call_error(struct tsm_request *r, struct tsm_str message)
     message = tsm_str(text, message.n);
     if (r->route && (r->route->needs & TSM_API_WRITES))
         mask_signal_words(r->status, text, message.n);
-    if (r->status != MHD_HTTP_UNAUTHORIZED)
+    if (r->status != TSM_HTTP_UNAUTHORIZED)
         tsm_request_header(r, "X-Influxdb-Error",
                            tsm_str(message.p, message.n < ERROR_HEADER ? message.n : ERROR_HEADER));
     else if (!tsm_request_field(r, "X-Requested-With")

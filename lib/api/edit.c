@@ -171,16 +171,16 @@ static void answer(struct tsm_request *r, struct tsm_str database)
     struct tsm_err err = {0};
     int rc = run_step(r, database, &token, &err);
     if (rc == TSM_OK) {
-        tsm_request_status(r, token.len ? MHD_HTTP_OK : MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, token.len ? TSM_HTTP_OK : TSM_HTTP_NO_CONTENT);
         r->type = "text/plain";
         tsm_buf_str(&r->text, tsm_buf_view(&token));
         tsm_call_add_index(r);
     } else if (rc == TSM_EQUERY) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err.msg);
     } else if (rc == TSM_EACCESS) {
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "%s", err.msg);
     } else if (rc == TSM_ELIMIT) {
-        tsm_request_error(r, MHD_HTTP_CONTENT_TOO_LARGE, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_CONTENT_TOO_LARGE, "%s", err.msg);
     } else {
         tsm_request_failed(r, rc, err.msg);
     }
@@ -191,7 +191,7 @@ static void work(struct tsm_request *r)
 {
     struct tsm_str database = tsm_parameter(&r->url, TSM_STR("db"));
     if (!tsm_call(r)->api->service->edit)
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "a proxy with --backend cannot edit points");
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "a proxy with --backend cannot edit points");
     else if (tsm_bucket_enter(r) && tsm_write_allowed(r, database))
         answer(r, database);
     tsm_request_done(r);

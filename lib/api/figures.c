@@ -46,7 +46,7 @@ void tsm_api_metrics(struct tsm_request *r)
     const struct tsm_api_figures *c = &api->figures;
     const struct tsm_http_figures *http = tsm_http_figures(r->server);
     struct tsm_metric_sink *out = &(struct tsm_metric_sink){&r->text, tsm_call_sees_names(r)};
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     r->type = "text/plain; version=0.0.4; charset=utf-8";
     const struct tsm_metric figures[] = {
         {"tsm_http_requests_total", "Requests.", load(&http->requests)},

@@ -113,7 +113,7 @@ static void respond(struct tsm_request *r, const struct tsm_bindings *bindings)
     const struct tsm_name_source source = {.list = list_names, .ctx = &lookup};
     struct tsm_ast ast = {0};
     struct tsm_buf hints = {0};
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     r->type = "application/json";
     tsm_buf_byte(&r->text, '{');
     if (error.n) {
@@ -141,9 +141,9 @@ static void work(struct tsm_request *r)
     tsm_request_form(r);
     const struct tsm_str params = tsm_request_value(r, TSM_STR("params"));
     if (params.n > PARAMS_MAX)
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "params is longer than %d bytes", PARAMS_MAX);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "params is longer than %d bytes", PARAMS_MAX);
     else if (params.n && tsm_bind_json(params, &bindings, &r->arena, &err) != TSM_OK)
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err.msg);
     else
         respond(r, &bindings);
     tsm_request_done(r);

@@ -10,7 +10,7 @@
 void tsm_api_preflight(struct tsm_request *r)
 {
     r->type = NULL;
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
 }
 
 void tsm_api_ping(struct tsm_request *r)
@@ -18,10 +18,10 @@ void tsm_api_ping(struct tsm_request *r)
     struct tsm_str verbose = tsm_parameter(&r->url, TSM_STR("verbose"));
     TSM_API_COUNT(tsm_call(r)->api, ping_requests, 1);
     if (!verbose.n || tsm_str_eq(verbose, TSM_STR("0")) || tsm_str_eq(verbose, TSM_STR("false"))) {
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
         return;
     }
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     tsm_buf_puts(&r->text, "{\"version\":");
     tsm_json_string(&r->text, tsm_str_of(tsm_dialect_release(tsm_call(r)->opt->dialect)));
     tsm_buf_byte(&r->text, '}');
@@ -30,7 +30,7 @@ void tsm_api_ping(struct tsm_request *r)
 void tsm_api_status(struct tsm_request *r)
 {
     TSM_API_COUNT(tsm_call(r)->api, status_requests, 1);
-    tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    tsm_request_status(r, TSM_HTTP_NO_CONTENT);
 }
 
 /* Once for as long as the cause stays the same: health checks come often. */
@@ -72,7 +72,7 @@ void tsm_api_health(struct tsm_request *r)
     else if (stranger)
         log_withheld(r, err);
     bool passes = well && err.code != TSM_ECONFLICT;
-    tsm_request_status(r, well ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE);
+    tsm_request_status(r, well ? TSM_HTTP_OK : TSM_HTTP_SERVICE_UNAVAILABLE);
     tsm_buf_puts(&r->text, "{\"checks\":[],\"message\":");
     const char *vague = !passes    ? "not everything can be written; the log says more"
                         : s->plain ? "a server is away, behind or lacks data; the log says more"
@@ -90,7 +90,7 @@ void tsm_api_health(struct tsm_request *r)
  * which clients know the refusal. */
 void tsm_api_flux(struct tsm_request *r)
 {
-    tsm_request_plain(r, MHD_HTTP_FORBIDDEN,
+    tsm_request_plain(r, TSM_HTTP_FORBIDDEN,
                       "Flux query service disabled. This server is tsmkit, which has no Flux, and "
                       "no setting turns it on. Use InfluxQL.\n");
 }
@@ -101,7 +101,7 @@ static void flush(struct tsm_request *r)
     struct tsm_err err = {0};
     const struct tsm_service *s = tsm_call(r)->api->service;
     if (s->flush(s->ctx, &err) == TSM_OK)
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     else
         tsm_request_busy(r, err.msg);
     tsm_request_done(r);
@@ -115,6 +115,6 @@ void tsm_api_flush(struct tsm_request *r)
         tsm_request_hand_over(r, TSM_POOL_LOCAL, flush);
         return;
     }
-    tsm_request_plain(r, MHD_HTTP_NOT_FOUND, "404 page not found\n");
+    tsm_request_plain(r, TSM_HTTP_NOT_FOUND, "404 page not found\n");
     tsm_request_done(r);
 }

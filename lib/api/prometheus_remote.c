@@ -27,12 +27,12 @@ static void refuse(struct tsm_request *r, int rc, const struct tsm_err *err)
     if (rc == TSM_EBUSY)
         tsm_request_busy(r, err->msg);
     else
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err->msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err->msg);
 }
 
 static void unsupported(struct tsm_request *r)
 {
-    tsm_request_error(r, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE,
+    tsm_request_error(r, TSM_HTTP_UNSUPPORTED_MEDIA_TYPE,
                       "unsupported content: remote write needs Content-Encoding snappy, and "
                       "Content-Type application/x-protobuf with proto=prometheus.WriteRequest or "
                       "proto=io.prometheus.write.v2.Request");
@@ -52,7 +52,7 @@ static bool unpack(struct tsm_request *r, bool foreign)
     tsm_buf_release(&r->body);
     r->body = out;
     if (rc == TSM_ELIMIT)
-        tsm_request_error(r, MHD_HTTP_CONTENT_TOO_LARGE, "Request Entity Too Large");
+        tsm_request_error(r, TSM_HTTP_CONTENT_TOO_LARGE, "Request Entity Too Large");
     else if (rc == TSM_EPARSE && foreign)
         unsupported(r);
     else if (rc != TSM_OK)
@@ -134,7 +134,7 @@ static bool read_points(struct tsm_request *r, struct tsm_points *points)
     if (rc == TSM_OK)
         withhold(r, version, &dropped);
     else if (rc == TSM_EUSAGE)
-        tsm_request_error(r, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_UNSUPPORTED_MEDIA_TYPE, "%s", err.msg);
     else if (rc == TSM_EPARSE && foreign)
         unsupported(r);
     else
@@ -166,7 +166,7 @@ static bool may_read(struct tsm_request *r, const struct tsm_ast *ast, struct ts
     if (!tsm_call_asks_rights(r) ||
         tsm_access_query(tsm_call(r)->meta, r->user, ast, database, &err) == TSM_OK)
         return true;
-    tsm_request_error(r, MHD_HTTP_FORBIDDEN, "error authorizing query: %s", err.msg);
+    tsm_request_error(r, TSM_HTTP_FORBIDDEN, "error authorizing query: %s", err.msg);
     return false;
 }
 
@@ -250,7 +250,7 @@ static void read_and_answer(struct tsm_request *r)
         tsm_call_await_writes(r)) {
         rc = find_answer(r, tsm_buf_view(&text), &ast, database, tsm_buf_view(&packed), &err);
         if (rc == TSM_OK && !r->status) {
-            r->status = MHD_HTTP_OK;
+            r->status = TSM_HTTP_OK;
             r->type = "application/x-protobuf";
             tsm_request_header(r, "Content-Encoding", TSM_STR("snappy"));
         }

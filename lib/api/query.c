@@ -401,7 +401,7 @@ static void run(struct tsm_query_request *q)
     } else if (scope && tsm_call_wants_local(r)) {
         q->code = tsm_err_set(&q->err, TSM_EUSAGE, "a proxy has no local view: ask a node");
         if (!q->async)
-            tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", q->err.msg);
+            tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", q->err.msg);
     } else {
         struct tsm_sink *sink = make_sink(q);
         execute(q, scope, sink);
@@ -420,13 +420,13 @@ static void run(struct tsm_query_request *q)
         /* the answer has been set */
     } else if (is_answer(q)) {
         tsm_call_add_index(r);
-        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_request_status(r, TSM_HTTP_OK);
         tsm_buf_release(&r->text);
         r->text = q->out.buf;
         q->out.buf = (struct tsm_buf){0};
         TSM_API_COUNT(tsm_call(r)->api, query_bytes, r->text.len);
     } else if (q->code == TSM_EQUERY) { /* of a sheet */
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", q->err.msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", q->err.msg);
     } else {
         tsm_request_failed(r, q->code, q->err.msg);
     }
@@ -460,12 +460,12 @@ static bool is_allowed(struct tsm_query_request *q)
         if (!changes(&q->ast.statements[i]))
             continue;
         if (wants_read_only(q)) {
-            tsm_request_error(r, MHD_HTTP_FORBIDDEN, "read_only: statement %zu changes something",
+            tsm_request_error(r, TSM_HTTP_FORBIDDEN, "read_only: statement %zu changes something",
                               i + 1);
             return false;
         }
         if (wants_sheet(q)) /* saving an answer must not repeat a change */
-            tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "a sheet is for queries that only read");
+            tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "a sheet is for queries that only read");
         if (wants_sheet(q) || !tsm_request_may_change(r))
             return false;
     }
@@ -479,7 +479,7 @@ static bool is_allowed(struct tsm_query_request *q)
     for (size_t i = 0; i < q->ast.nstatements; i++)
         audit(q, &q->ast.statements[i], rc, err.msg);
     tsm_call_add_reason(r, tsm_call(r)->meta->nusers ? TSM_REASON_NONE : TSM_REASON_NO_ADMIN);
-    tsm_request_error(r, MHD_HTTP_FORBIDDEN, "error authorizing query: %s", err.msg);
+    tsm_request_error(r, TSM_HTTP_FORBIDDEN, "error authorizing query: %s", err.msg);
     return false;
 }
 
@@ -491,7 +491,7 @@ static bool read_time_format(struct tsm_query_request *q)
     if (q->rfc3339 || !format.n || tsm_str_eq(format, TSM_STR("epoch")) ||
         tsm_call(q->r)->opt->dialect == TSM_DIALECT_1_8)
         return true;
-    tsm_request_error(q->r, MHD_HTTP_BAD_REQUEST,
+    tsm_request_error(q->r, TSM_HTTP_BAD_REQUEST,
                       "Time format must be one of the following: rfc3339,epoch");
     return false;
 }
@@ -502,7 +502,7 @@ static bool read_index_version(struct tsm_query_request *q)
     struct tsm_str v = q->index_version = tsm_request_value(q->r, TSM_STR("index_version"));
     if (!v.n || tsm_str_eq(v, TSM_STR("inmem")) || tsm_str_eq(v, TSM_STR("tsi1")))
         return true;
-    tsm_request_error(q->r, MHD_HTTP_BAD_REQUEST, "index_version must be inmem or tsi1");
+    tsm_request_error(q->r, TSM_HTTP_BAD_REQUEST, "index_version must be inmem or tsi1");
     return false;
 }
 
@@ -556,20 +556,20 @@ static bool prepare(struct tsm_query_request *q)
     q->database = tsm_request_value(r, TSM_STR("db"));
     q->async = tsm_str_eq(tsm_request_value(r, TSM_STR("async")), TSM_STR("true"));
     if (!q->text.n) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "missing required parameter \"q\"");
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "missing required parameter \"q\"");
         return false;
     }
     if (!read_time_format(q) || !read_index_version(q))
         return false;
     struct tsm_str params = tsm_request_value(r, TSM_STR("params"));
     if (params.n && tsm_bind_json(params, &q->bindings, &r->arena, &q->err) != TSM_OK) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", q->err.msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", q->err.msg);
         return false;
     }
     add_task(q);
     int rc = tsm_parse_query_bound(q->text, &q->bindings, tsm_call(r)->opt->dialect, &q->ast, &err);
     if (rc == TSM_EPARSE) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "error parsing query: %s", err.msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "error parsing query: %s", err.msg);
         return false;
     }
     if (rc != TSM_OK) { /* the query was ended */
@@ -621,7 +621,7 @@ static void work_in_background(struct tsm_request *r)
 static void put_off(struct tsm_query_request *q)
 {
     struct tsm_request *r = q->r;
-    r->status = MHD_HTTP_NO_CONTENT;
+    r->status = TSM_HTTP_NO_CONTENT;
     if (q->code != TSM_OK) {
         tell_failure(q);
         finish(q);

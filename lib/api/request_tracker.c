@@ -145,7 +145,7 @@ static void work(struct tsm_request *r)
             tsm_sleep(50 * TSM_MSEC, NULL);
         tsm_request_unwatch(r);
         end(tsm_call(r)->api->tracker, &p);
-        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_request_status(r, TSM_HTTP_OK);
         r->type = "application/json; charset=utf-8";
         r->close = true;
         print(&r->text, &p);
@@ -165,18 +165,18 @@ void tsm_api_requests(struct tsm_request *r)
     char text[TSM_TIME_TEXT_MAX];
     bool asks = tsm_call_asks_rights(r);
     if (asks && !(r->user.n && tsm_access_is_admin(tsm_call(r)->meta, r->user))) {
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "who sends requests is for admins to see");
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "who sends requests is for admins to see");
     } else if (given.n && !tsm_parse_int(given, &seconds)) {
         struct tsm_buf name = {0};
         tsm_utf8_quote(&name, given);
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "strconv.ParseInt: parsing %s: invalid syntax",
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "strconv.ParseInt: parsing %s: invalid syntax",
                           tsm_buf_cstr(&name));
         tsm_buf_release(&name);
     } else if (seconds > SECONDS_MAX) {
         size_t n = seconds < INT64_MAX / TSM_SEC
                        ? tsm_format_duration_influxql(text, seconds * TSM_SEC)
                        : 0;
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "exceeded maximum interval time: %.*s > 6h",
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "exceeded maximum interval time: %.*s > 6h",
                           (int)n, text);
     } else {
         tsm_request_hand_over(r, TSM_POOL_PROFILES, work);

@@ -95,7 +95,7 @@ static void run(struct tsm_request *r)
         tsm_stream_end(r->stream, code != TSM_OK);
     } else {
         tsm_call_add_index(r);
-        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_request_status(r, TSM_HTTP_OK);
         r->type = TSM_ROWS_CONTENT_TYPE;
         r->text = out.buf;
         out.buf = (struct tsm_buf){0};

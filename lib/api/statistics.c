@@ -149,7 +149,7 @@ int tsm_api_vars_text(const struct tsm_api *api, bool named, struct tsm_buf *out
 static void answer_vars(struct tsm_request *r)
 {
     struct tsm_err err = {0};
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     r->type = "application/json; charset=utf-8";
     int rc = tsm_api_vars_text(tsm_call(r)->api, tsm_call_sees_names(r), &r->text, &err);
     if (rc != TSM_OK)

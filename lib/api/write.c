@@ -128,14 +128,14 @@ static void partial(struct tsm_request *r, struct tsm_str reason, uint64_t dropp
     tsm_buf_puts(&text, "partial write: ");
     tsm_buf_str(&text, reason);
     tsm_buf_printf(&text, " dropped=%" PRIu64, dropped);
-    tsm_request_error_text(r, MHD_HTTP_BAD_REQUEST, tsm_buf_view(&text));
+    tsm_request_error_text(r, TSM_HTTP_BAD_REQUEST, tsm_buf_view(&text));
     tsm_buf_release(&text);
 }
 
 static void no_database(struct tsm_request *r, const char *message)
 {
     tsm_call_add_reason(r, TSM_REASON_NO_DATABASE);
-    tsm_request_error(r, MHD_HTTP_NOT_FOUND, "%s", message);
+    tsm_request_error(r, TSM_HTTP_NOT_FOUND, "%s", message);
 }
 
 /* Collectors drop a batch at 4xx, and send it again at 5xx. Only who names a map knows 409. */
@@ -145,7 +145,7 @@ static void refuse(struct tsm_request *r, int code, const char *message)
     if (code == TSM_EBUSY && reason == TSM_REASON_TYPE_PENDING)
         tsm_call_add_reason(r, TSM_REASON_TYPE_PENDING);
     if (code == TSM_ELIMIT)
-        tsm_request_error(r, MHD_HTTP_CONTENT_TOO_LARGE, "%s", message);
+        tsm_request_error(r, TSM_HTTP_CONTENT_TOO_LARGE, "%s", message);
     else if ((code == TSM_ENOTFOUND || code == TSM_EQUERY) && reason == TSM_REASON_NO_DATABASE)
         no_database(r, message);
     else if (code == TSM_EMOVED && !tsm_parameter(&r->url, TSM_STR("map")).n)
@@ -179,7 +179,7 @@ static void answer(struct tsm_request *r, const struct tsm_write_result *result)
         else if (call->parse_errors.len)
             partial(r, tsm_buf_view(&call->parse_errors), 0);
         else
-            tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+            tsm_request_status(r, TSM_HTTP_NO_CONTENT);
         /* Points that the service has not seen would be missing in the list. */
         if (result->nlist && !call->parse_errors.len && !call->withheld)
             tsm_rejected_print(result->list, result->nlist, &r->text);
@@ -261,11 +261,11 @@ static bool parse(struct write *w, int64_t unit)
         join_rejects(w);
     call->points = w->points.n;
     if (w->points.n == 0 && call->parse_errors.len) {
-        tsm_request_error_text(r, MHD_HTTP_BAD_REQUEST, tsm_buf_view(&call->parse_errors));
+        tsm_request_error_text(r, TSM_HTTP_BAD_REQUEST, tsm_buf_view(&call->parse_errors));
         return false;
     }
     if (!is_consistency(tsm_parameter(&r->url, TSM_STR("consistency")))) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "invalid consistency level");
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "invalid consistency level");
         return false;
     }
     return true;
@@ -296,7 +296,7 @@ bool tsm_write_allowed(struct tsm_request *r, struct tsm_str database)
 {
     struct tsm_err err = {0};
     if (!database.n) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "database is required");
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "database is required");
         return false;
     }
     if (!tsm_call_need_meta(r))
@@ -307,10 +307,10 @@ bool tsm_write_allowed(struct tsm_request *r, struct tsm_str database)
     bool asks = tsm_call_asks_rights(r);
     /* Only callers who may write to the database learn whether there is one. */
     if (asks && !r->user.n)
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "user is required to write to database %s",
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "user is required to write to database %s",
                           tsm_buf_cstr(&name));
     else if (asks && tsm_access_write(meta, r->user, database, &err) != TSM_OK)
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "%s", err.msg);
     else if (!find_database(r, database))
         no_database(r, tsm_arena_printf(&r->arena, "database not found: %s", tsm_buf_cstr(&name)));
     tsm_buf_release(&name);
@@ -426,7 +426,7 @@ static bool has_policy(struct tsm_request *r, struct tsm_str database, struct ts
     if (knows_policy(r, db, rp))
         return true;
     tsm_call_add_reason(r, TSM_REASON_NO_POLICY);
-    tsm_request_error(r, MHD_HTTP_INTERNAL_SERVER_ERROR, "retention policy not found: %.*s",
+    tsm_request_error(r, TSM_HTTP_INTERNAL_SERVER_ERROR, "retention policy not found: %.*s",
                       (int)rp.n, rp.p);
     return false;
 }
@@ -522,7 +522,7 @@ void tsm_write_points(struct tsm_request *r, struct tsm_str database, struct tsm
     }
     tsm_points_release(points);
     if (!r->status) /* nothing to write */
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     tsm_write_finish(r);
 }
 
@@ -558,7 +558,7 @@ void tsm_api_write(struct tsm_request *r)
     if (!unit) {
         struct tsm_buf name = {0};
         tsm_utf8_quote(&name, precision);
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "invalid precision %s (use n, u, ms, s, m or h)",
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "invalid precision %s (use n, u, ms, s, m or h)",
                           tsm_buf_cstr(&name));
         tsm_buf_release(&name);
     }
@@ -580,13 +580,13 @@ void tsm_api_write_v2(struct tsm_request *r)
         unit = tsm_precision_unit(precision);
     } else if (precision.n) {
         tsm_utf8_quote(&name, precision);
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "invalid precision %s (use ns, us, ms or s)",
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "invalid precision %s (use ns, us, ms or s)",
                           tsm_buf_cstr(&name));
     }
     if (!r->status && !database.n) {
         tsm_utf8_quote(&name, bucket);
         tsm_request_error(
-            r, MHD_HTTP_NOT_FOUND,
+            r, TSM_HTTP_NOT_FOUND,
             bucket.n
                 ? "bucket name %s is in db/rp form but has an empty database"
                 : "bucket name %s is missing a slash; not in \"database/retention-policy\" format",

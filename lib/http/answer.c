@@ -47,7 +47,7 @@ static struct MHD_Response *make_response(struct tsm_request *r)
         r->sent = r->file.size;
         return MHD_create_response_from_fd_at_offset64(r->file.size, r->file.fd, r->file.offset);
     }
-    if (r->status == MHD_HTTP_OK && r->route && (r->route->needs & TSM_ROUTE_GZIP) &&
+    if (r->status == TSM_HTTP_OK && r->route && (r->route->needs & TSM_ROUTE_GZIP) &&
         r->text.len >= GZIP_FROM && tsm_request_takes_gzip(r)) {
         struct tsm_buf packed = {0};
         tsm_gzip(&packed, tsm_buf_view(&r->text));

@@ -240,8 +240,8 @@ static enum MHD_Result begin_body(struct tsm_request *r)
 static enum MHD_Result refuse_head(struct tsm_request *r)
 {
     static const char text[] = "the URL and the headers are too long\n";
-    int status = r->uri.n > TSM_CONNECTION_MEMORY / 2 ? MHD_HTTP_URI_TOO_LONG
-                                                      : MHD_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE;
+    int status = r->uri.n > TSM_CONNECTION_MEMORY / 2 ? TSM_HTTP_URI_TOO_LONG
+                                                      : TSM_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE;
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(
         r->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
     if (MHD_get_connection_info(r->connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)) {

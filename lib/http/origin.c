@@ -106,7 +106,7 @@ bool tsm_request_may_read(struct tsm_request *r)
         is_listed(list, tsm_str_of(origin_at(r, false, host))) ||
         is_listed(list, tsm_str_of(origin_at(r, true, host))))
         return true;
-    tsm_request_error(r, MHD_HTTP_FORBIDDEN,
+    tsm_request_error(r, TSM_HTTP_FORBIDDEN,
                       "without a login, browsers must call this server localhost or by its IP "
                       "address; if this name is yours, add %.300s to --allow-origins",
                       origin_at(r, r->opt->tls_certificate, host));
@@ -146,13 +146,13 @@ bool tsm_request_may_change(struct tsm_request *r)
 {
     if (tsm_str_eq(r->method, TSM_STR("HEAD"))) { /* link checkers send it unasked */
         tsm_request_header(r, "Allow", TSM_STR("OPTIONS, GET, POST"));
-        tsm_request_error(r, MHD_HTTP_METHOD_NOT_ALLOWED, "HEAD may not change anything: use POST");
+        tsm_request_error(r, TSM_HTTP_METHOD_NOT_ALLOWED, "HEAD may not change anything: use POST");
         return false;
     }
     if (may_change(r))
         return true;
     tsm_request_error(
-        r, MHD_HTTP_FORBIDDEN,
+        r, TSM_HTTP_FORBIDDEN,
         "web pages of other origins may not change anything, but for those of --allow-origins%s",
         advice(r));
     return false;

@@ -155,7 +155,7 @@ static uint64_t body_max(const struct tsm_request *r)
 
 static void too_large(struct tsm_request *r)
 {
-    tsm_request_error(r, MHD_HTTP_CONTENT_TOO_LARGE, "Request Entity Too Large");
+    tsm_request_error(r, TSM_HTTP_CONTENT_TOO_LARGE, "Request Entity Too Large");
     refuse(r);
 }
 
@@ -200,16 +200,16 @@ void tsm_request_begin(struct tsm_request *r, const char *method, const char *ve
     (void)tsm_parse_uint(tsm_request_field(r, "Content-Length"), &r->content_length);
     const char *fault = tsm_head_fault(r, method, version);
     if (fault) {
-        tsm_request_plain(r, MHD_HTTP_BAD_REQUEST,
+        tsm_request_plain(r, TSM_HTTP_BAD_REQUEST,
                           tsm_arena_printf(a, "400 Bad Request: %s", fault));
     } else if (long_headers) {
-        tsm_request_plain(r, MHD_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE,
+        tsm_request_plain(r, TSM_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE,
                           "Origin or X-Request-Id is too long\n");
     } else if (!r->route && allowed[0]) {
         tsm_request_header(r, "Allow", tsm_str_of(allowed));
-        tsm_request_plain(r, MHD_HTTP_METHOD_NOT_ALLOWED, "Method Not Allowed\n");
+        tsm_request_plain(r, TSM_HTTP_METHOD_NOT_ALLOWED, "Method Not Allowed\n");
     } else if (!r->route) {
-        tsm_request_plain(r, MHD_HTTP_NOT_FOUND, "404 page not found\n");
+        tsm_request_plain(r, TSM_HTTP_NOT_FOUND, "404 page not found\n");
     }
     r->close = fault;
 }
@@ -246,7 +246,7 @@ static void check_body(struct tsm_request *r, int rc, struct tsm_err *err)
     else if (rc == TSM_EBUSY)
         tsm_request_lacks_memory(r, err->msg);
     else
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err->msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err->msg);
     refuse(r);
 }
 
@@ -371,14 +371,14 @@ void tsm_request_busy(struct tsm_request *r, const char *text)
 {
     TSM_HTTP_COUNT(r, refused_busy, 1);
     tsm_request_header(r, "Retry-After", TSM_STR("1"));
-    tsm_request_error(r, MHD_HTTP_SERVICE_UNAVAILABLE, "%s", text);
+    tsm_request_error(r, TSM_HTTP_SERVICE_UNAVAILABLE, "%s", text);
 }
 
 void tsm_request_lacks_memory(struct tsm_request *r, const char *text)
 {
     size_t all = r->account.parent ? atomic_load(&r->account.parent->limit) : 0;
     if (all && atomic_load(&r->account.leaving) > (long long)all)
-        tsm_request_error(r, MHD_HTTP_CONTENT_TOO_LARGE,
+        tsm_request_error(r, TSM_HTTP_CONTENT_TOO_LARGE,
                           "the request needs more than the %zu bytes of memory that all requests "
                           "may have together (a node's --request-memory, a proxy's --memory)",
                           all);
@@ -389,11 +389,11 @@ void tsm_request_lacks_memory(struct tsm_request *r, const char *text)
 void tsm_request_failed(struct tsm_request *r, int code, const char *text)
 {
     if (code == TSM_EUNKNOWN)
-        tsm_request_error(r, MHD_HTTP_GATEWAY_TIMEOUT, "%s", text);
+        tsm_request_error(r, TSM_HTTP_GATEWAY_TIMEOUT, "%s", text);
     else if (code == TSM_EMOVED)
-        tsm_request_error(r, MHD_HTTP_CONFLICT, "%s", text);
+        tsm_request_error(r, TSM_HTTP_CONFLICT, "%s", text);
     else if (code == TSM_ENOSPC || tsm_is_passing(code))
         tsm_request_busy(r, text);
     else
-        tsm_request_error(r, MHD_HTTP_INTERNAL_SERVER_ERROR, "%s", text);
+        tsm_request_error(r, TSM_HTTP_INTERNAL_SERVER_ERROR, "%s", text);
 }

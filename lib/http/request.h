@@ -8,7 +8,7 @@
 #ifndef TSM_NET_HTTP_REQUEST_H
 #define TSM_NET_HTTP_REQUEST_H
 
-#include <microhttpd.h> /* MHD_HTTP_…: the names of statuses */
+#include <microhttpd.h>
 #include <stdatomic.h>
 
 #include "base/account.h"
@@ -17,6 +17,7 @@
 #include "http/workers.h"
 #include "http/route.h"
 #include "http/server.h"
+#include "http/status.h"
 
 enum { TSM_HEADERS_MAX = 20 };
 

@@ -100,10 +100,10 @@ static bool may_ask(const struct tsm_request *r)
 
 static void fail(struct tsm_request *r, int code, const char *text)
 {
-    int status = code == TSM_ENOTFOUND  ? MHD_HTTP_NOT_FOUND
-                 : code == TSM_EEXISTS  ? MHD_HTTP_CONFLICT
-                 : code == TSM_ECORRUPT ? MHD_HTTP_UNPROCESSABLE_CONTENT
-                 : code == TSM_ENOSPC   ? MHD_HTTP_INSUFFICIENT_STORAGE
+    int status = code == TSM_ENOTFOUND  ? TSM_HTTP_NOT_FOUND
+                 : code == TSM_EEXISTS  ? TSM_HTTP_CONFLICT
+                 : code == TSM_ECORRUPT ? TSM_HTTP_UNPROCESSABLE_CONTENT
+                 : code == TSM_ENOSPC   ? TSM_HTTP_INSUFFICIENT_STORAGE
                                         : 0;
     if (status)
         tsm_request_error(r, status, "%s", text);
@@ -127,7 +127,7 @@ static bool begin_put(struct tsm_request *r)
     struct tsm_object_new *n;
     struct tsm_err err = {0};
     if (!r->content_length && !tsm_str_eq(tsm_request_field(r, "Content-Length"), TSM_STR("0"))) {
-        tsm_request_error(r, MHD_HTTP_LENGTH_REQUIRED, "a PUT needs the header Content-Length");
+        tsm_request_error(r, TSM_HTTP_LENGTH_REQUIRED, "a PUT needs the header Content-Length");
         return false;
     }
     int rc = tsm_object_begin(s->dir, name_of(r), r->content_length, &n, &err);
@@ -164,7 +164,7 @@ static void install(struct tsm_request *r)
     int rc = tsm_object_install(r->state, &o, &err);
     r->state = NULL;
     if (rc == TSM_OK)
-        tsm_request_status(r, MHD_HTTP_CREATED);
+        tsm_request_status(r, TSM_HTTP_CREATED);
     else
         fail(r, rc, err.msg);
     if (rc == TSM_OK || rc == TSM_EEXISTS)
@@ -218,7 +218,7 @@ static void get(struct tsm_request *r)
     tsm_request_header(r, "Accept-Ranges", TSM_STR("bytes"));
     if (part && from >= o.size) {
         close(fd);
-        tsm_request_error(r, MHD_HTTP_RANGE_NOT_SATISFIABLE, "the object has %" PRIu64 " bytes",
+        tsm_request_error(r, TSM_HTTP_RANGE_NOT_SATISFIABLE, "the object has %" PRIu64 " bytes",
                           o.size);
         return;
     }
@@ -227,7 +227,7 @@ static void get(struct tsm_request *r)
             r, "Content-Range",
             tsm_str_of(tsm_arena_printf(&r->arena, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, from,
                                         to - 1, o.size)));
-    tsm_request_file(r, part ? MHD_HTTP_PARTIAL_CONTENT : MHD_HTTP_OK, fd, from,
+    tsm_request_file(r, part ? TSM_HTTP_PARTIAL_CONTENT : TSM_HTTP_OK, fd, from,
                      part ? to - from : o.size);
 }
 
@@ -293,7 +293,7 @@ static void copy(struct tsm_request *r)
     if (rc == TSM_OK)
         rc = copy_object(&c, from, name_of(r), &err);
     if (rc == TSM_OK)
-        tsm_request_status(r, MHD_HTTP_CREATED);
+        tsm_request_status(r, TSM_HTTP_CREATED);
     else
         fail(r, rc, err.msg);
     tsm_store_client_free(from);
@@ -316,7 +316,7 @@ static void check_object(struct tsm_objects *s, struct tsm_str name)
 /* Somebody has got wrong bytes. */
 static void check_now(struct tsm_request *r)
 {
-    tsm_request_status(r, MHD_HTTP_ACCEPTED);
+    tsm_request_status(r, TSM_HTTP_ACCEPTED);
     tsm_request_answer(r); /* nobody has to wait */
     check_object(r->ctx, name_of(r));
     tsm_request_leave(r);
@@ -338,7 +338,7 @@ static void remove_object(struct tsm_request *r)
     int rc = forget.n ? tsm_object_forget(s->dir, name_of(r), strtoull(forget.p, NULL, 16), &err)
                       : tsm_object_remove(s->dir, name_of(r), hex_field(r, "X-Tsm-Version"), &err);
     if (rc == TSM_OK)
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     else
         fail(r, rc, err.msg);
     tsm_request_done(r);
@@ -357,15 +357,15 @@ static void answer(struct tsm_request *r)
     struct tsm_err err = {0};
     /* Whoever asks reads the files itself after this time. */
     struct tsm_query_control control = {.deadline = r->started + TSM_REMOTE_PATIENCE * TSM_SEC};
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     r->type = TSM_ROWS_CONTENT_TYPE;
     int rc = tsm_objects_scan(s->fs, s->dir, tsm_buf_view(&r->body), &control, &r->text, &err);
     atomic_fetch_add(&s->scans, rc == TSM_OK);
     if (rc != TSM_OK)
         tsm_request_error(r,
-                          rc == TSM_ENOTFOUND ? MHD_HTTP_NOT_FOUND
-                          : rc == TSM_ELIMIT  ? MHD_HTTP_CONTENT_TOO_LARGE
-                                              : MHD_HTTP_BAD_REQUEST,
+                          rc == TSM_ENOTFOUND ? TSM_HTTP_NOT_FOUND
+                          : rc == TSM_ELIMIT  ? TSM_HTTP_CONTENT_TOO_LARGE
+                                              : TSM_HTTP_BAD_REQUEST,
                           "%s", err.msg);
     tsm_request_done(r);
 }
@@ -392,7 +392,7 @@ static void print_list(struct tsm_request *r)
 {
     const struct tsm_objects *s = r->ctx;
     struct tsm_err err = {0};
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     r->type = "text/plain; charset=utf-8";
     int rc = tsm_object_list(s->dir, tsm_parameter(&r->url, TSM_STR("prefix")), print_object,
                              &r->text, &err);
@@ -416,7 +416,7 @@ static void status(struct tsm_request *r)
         fail(r, rc, err.msg);
         return;
     }
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     r->type = "application/json";
     tsm_buf_printf(&r->text,
                    "{\"free\":%" PRIu64 ",\"total\":%" PRIu64
@@ -428,7 +428,7 @@ static void status(struct tsm_request *r)
 
 static void ping(struct tsm_request *r)
 {
-    tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    tsm_request_status(r, TSM_HTTP_NO_CONTENT);
 }
 
 /* ---- what the HTTP server asks for ----------------------------------------------------------- */
@@ -445,7 +445,7 @@ static bool log_in(struct tsm_request *r, bool *slow)
     if (!s->secret && !s->secret_file && !tsm_request_may_read(r))
         return false;
     if (r->route->run != ping && !may_ask(r)) {
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN,
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN,
                           "the store serves those alone who have its key, or its own machine if it "
                           "has none");
         return false;
@@ -453,7 +453,7 @@ static bool log_in(struct tsm_request *r, bool *slow)
     if (!(r->route->run == get || r->route->run == list) && !tsm_request_may_change(r))
         return false;
     if ((r->route->needs & TSM_ROUTE_BELOW) && !tsm_object_name_is_good(name_of(r))) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "this cannot be the name of an object");
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "this cannot be the name of an object");
         return false;
     }
     return r->route->run != put || begin_put(r);

@@ -82,10 +82,10 @@ static void send_file(struct tsm_request *r)
     tsm_request_header(r, "X-Content-Type-Options", TSM_STR("nosniff"));
     tsm_request_header(r, "Referrer-Policy", TSM_STR("same-origin"));
     if (tsm_str_eq(tsm_request_field(r, "If-None-Match"), tag)) {
-        tsm_request_status(r, MHD_HTTP_NOT_MODIFIED);
+        tsm_request_status(r, TSM_HTTP_NOT_MODIFIED);
         return;
     }
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     if (tsm_request_takes_gzip(r)) {
         tsm_request_header(r, "Content-Encoding", TSM_STR("gzip"));
         tsm_buf_str(&r->text, packed);

@@ -105,7 +105,7 @@ void tsm_proxy_metrics(const struct tsm_proxy *p, const struct tsm_lane **lanes,
 
 static void get_status(struct tsm_request *r)
 {
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     tsm_buf_puts(&r->text, "{\"behind\":[");
     tsm_servers_list(r->ctx, false, &r->text);
     tsm_buf_puts(&r->text, "],\"lagging\":[");
@@ -118,7 +118,7 @@ static void poll_peers(struct tsm_request *r)
     const struct tsm_servers *s = r->ctx;
     if (s->ask_peers)
         s->ask_peers(s->ctx);
-    tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     tsm_request_done(r);
 }
 
@@ -129,7 +129,7 @@ static void post_look(struct tsm_request *r)
 
 static void refer_to_nodes(struct tsm_request *r)
 {
-    tsm_request_error(r, MHD_HTTP_NOT_FOUND, "%s",
+    tsm_request_error(r, TSM_HTTP_NOT_FOUND, "%s",
                       "this is a tsm-proxy: give tsm-cluster the address of a node");
 }
 

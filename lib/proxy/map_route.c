@@ -11,7 +11,7 @@ static void give_map(struct tsm_request *r)
         tsm_meta_unref(call->meta); /* the login has used an older copy */
         call->meta = NULL;
         if (tsm_call_need_meta(r)) {
-            tsm_request_status(r, MHD_HTTP_OK);
+            tsm_request_status(r, TSM_HTTP_OK);
             r->type = "application/octet-stream";
             const struct tsm_meta *m = tsm_call(r)->meta;
             const struct tsm_meta told = {.cluster_id = tsm_catalog_cluster(m), .map = m->map};
@@ -37,7 +37,7 @@ static void give_databases(struct tsm_request *r)
     struct tsm_err err = {0};
     if (tsm_call_need_admin(r)) {
         if (tsm_servers_ask(r->ctx, 0, ask_server, &m, &err) == TSM_OK) {
-            tsm_request_status(r, MHD_HTTP_OK);
+            tsm_request_status(r, TSM_HTTP_OK);
             r->type = "application/octet-stream";
             tsm_meta_encode(&(struct tsm_meta){.databases = m.databases,
                                                .ndatabases = m.ndatabases,

@@ -168,7 +168,7 @@ static void get_groups(struct tsm_request *r)
     tsm_api_add_warnings(r, &trouble);
     tsm_watch_clock_trouble(c->watch, &trouble);
     healthy &= !trouble.msg[0];
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     tsm_buf_puts(&r->text, "{\"members\":[]");
     healthy &= tsm_watch_put_groups(c->watch, 0, mask, &r->text);
     if (trouble.msg[0]) {

@@ -175,7 +175,7 @@ static int ask(void *unbegun, struct tsm_target *t, struct tsm_err *err)
     }
     tsm_target_answer_release(&a);
     tsm_buf_release(&scratch);
-    return r->status == MHD_HTTP_UNAUTHORIZED ? TSM_EMOVED : rc;
+    return r->status == TSM_HTTP_UNAUTHORIZED ? TSM_EMOVED : rc;
 }
 
 int tsm_relay_query(const struct tsm_servers *s, struct tsm_request *r,
@@ -186,5 +186,5 @@ int tsm_relay_query(const struct tsm_servers *s, struct tsm_request *r,
     tsm_request_host(&host, r);
     int rc = tsm_servers_ask(s, tsm_hash(tsm_buf_view(&host)), ask, &relay, err);
     tsm_buf_release(&host);
-    return rc != TSM_OK && r->status == MHD_HTTP_UNAUTHORIZED ? TSM_EACCESS : rc;
+    return rc != TSM_OK && r->status == TSM_HTTP_UNAUTHORIZED ? TSM_EACCESS : rc;
 }

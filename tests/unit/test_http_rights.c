@@ -33,7 +33,7 @@ static void add_user(const char *name, bool admin)
 
 static void say_context(struct tsm_request *r)
 {
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     tsm_buf_puts(&r->text, r->ctx);
 }
 

@@ -53,12 +53,12 @@ static void serve(struct tsm_request *r)
 {
     struct tsm_err err = {0};
     if (tsm_request_may_change(r) && tsm_call_need_admin(r)) {
-        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_request_status(r, TSM_HTTP_OK);
         int rc = answer(r, &err);
         if (rc == TSM_OK)
             r->type = "application/octet-stream";
         else if (rc == TSM_EUSAGE)
-            tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+            tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err.msg);
         else
             tsm_request_failed(r, rc, err.msg);
     }

@@ -164,7 +164,7 @@ static void give_status(struct tsm_request *r)
     /* A node lists no members if it has no peers, or while it is joining. */
     bool led = !n->service.enter || (st.leader && (count == 0 || there > voters / 2));
     const char *state = !led ? "no majority" : ill ? "degraded" : "healthy";
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     struct tsm_clock_reading own = tsm_raft_time(n->raft).clock;
     if (!own.disputed)
         tsm_call_add_time(r, own.now);
@@ -193,7 +193,7 @@ static void give_status(struct tsm_request *r)
 static void give_ready(struct tsm_request *r)
 {
     uint64_t strays = atomic_load(&tsm_node_sharding(r->ctx)->strays);
-    tsm_request_status(r, strays ? MHD_HTTP_OK : MHD_HTTP_NO_CONTENT);
+    tsm_request_status(r, strays ? TSM_HTTP_OK : TSM_HTTP_NO_CONTENT);
     if (strays)
         tsm_buf_printf(&r->text, "%" PRIu64, strays);
 }
@@ -231,7 +231,7 @@ static void give_meta(struct tsm_request *r)
         tsm_meta_unref(call->meta);
         call->meta = NULL;
         if (tsm_call_need_meta(r)) {
-            tsm_request_status(r, MHD_HTTP_OK);
+            tsm_request_status(r, TSM_HTTP_OK);
             r->type = "application/octet-stream";
             tsm_call_add_limits(r);
             tsm_cluster_put_map(r, call->meta);
@@ -260,7 +260,7 @@ static uint64_t find_member(struct tsm_request *r)
         if (tsm_str_eq(name, tsm_str_of(id)) || tsm_str_eq(name, tsm_str_of(members[i].address)))
             return members[i].id;
     }
-    tsm_request_error(r, MHD_HTTP_NOT_FOUND, "the group has no member '%.*s'", (int)name.n, name.p);
+    tsm_request_error(r, TSM_HTTP_NOT_FOUND, "the group has no member '%.*s'", (int)name.n, name.p);
     return 0;
 }
 
@@ -277,9 +277,9 @@ static void change(struct tsm_request *r, enum tsm_raft_role role)
     int rc = role == TSM_RAFT_LEADER ? tsm_raft_transfer(n->raft, id, &err)
                                      : tsm_raft_change_member(n->raft, id, NULL, role, &err);
     if (rc == TSM_OK)
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     else if (rc == TSM_EUSAGE)
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err.msg);
     else
         tsm_request_failed(r, rc, err.msg);
     tsm_request_done(r);
@@ -332,13 +332,13 @@ static void copy(struct tsm_request *r)
     bool keep = tsm_parse_uint(tsm_parameter(&r->url, TSM_STR("keep")), &number);
     if (keep || tsm_parse_uint(tsm_parameter(&r->url, TSM_STR("done")), &number)) {
         if (tsm_copies_use(n->copies, number, !keep))
-            tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+            tsm_request_status(r, TSM_HTTP_NO_CONTENT);
         else
-            tsm_request_error(r, MHD_HTTP_NOT_FOUND, "there is no such copy any more");
+            tsm_request_error(r, TSM_HTTP_NOT_FOUND, "there is no such copy any more");
     } else {
         int rc = tsm_node_take_copy(n, &out, &err);
         if (rc == TSM_OK) {
-            tsm_request_status(r, MHD_HTTP_OK);
+            tsm_request_status(r, TSM_HTTP_OK);
             tsm_buf_add(&r->text, out.data, out.len);
         } else {
             tsm_request_failed(r, rc, err.msg);
@@ -365,7 +365,7 @@ static void compacted(struct tsm_compactor_call *call, int code, const char *mes
     struct tsm_request *r = ((struct compact_call *)call)->r;
     struct tsm_buf text = {0};
     tsm_compaction_report(&text, code, message, &call->figures);
-    tsm_request_plain(r, MHD_HTTP_OK, tsm_buf_cstr(&text));
+    tsm_request_plain(r, TSM_HTTP_OK, tsm_buf_cstr(&text));
     tsm_buf_release(&text);
     tsm_free(call);
     tsm_request_done(r);
@@ -399,9 +399,9 @@ static void post_compact(struct tsm_request *r)
     } else if (number_of(r, TSM_STR("settled")) && !tsm_files_follow_lists(n->files)) {
         tsm_request_busy(r, "this member does not have the files of its group yet");
     } else if (n->grouped) {
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     } else {
-        tsm_request_error(r, MHD_HTTP_CONFLICT,
+        tsm_request_error(r, TSM_HTTP_CONFLICT,
                           "this node has no peers: its directory can be compacted");
     }
     tsm_request_done(r);
@@ -417,9 +417,9 @@ static void choose_dense(struct tsm_request *r)
                      ? tsm_node_choose_dense(r->ctx, choice, &err)
                      : tsm_err_set(&err, TSM_EQUERY, "files: must be none, cold, all or off");
         if (rc == TSM_OK)
-            tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+            tsm_request_status(r, TSM_HTTP_NO_CONTENT);
         else if (rc == TSM_EQUERY)
-            tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+            tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err.msg);
         else
             tsm_request_failed(r, rc, err.msg);
     }

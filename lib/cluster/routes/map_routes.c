@@ -13,7 +13,7 @@ static void answer(struct tsm_request *r, int rc, const struct tsm_err *err)
     if (rc == TSM_OK)
         return;
     if (rc == TSM_EQUERY || rc == TSM_ECORRUPT)
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err->msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err->msg);
     else
         tsm_request_failed(r, rc, err->msg);
 }
@@ -42,7 +42,7 @@ static int give_map(struct tsm_request *r, struct tsm_sharding *n, struct tsm_er
     int rc = tsm_node_read_meta(n->node, &m, err);
     if (rc != TSM_OK)
         return rc;
-    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_request_status(r, TSM_HTTP_OK);
     r->type = "application/octet-stream";
     struct tsm_clock_reading time = tsm_node_time(n->node);
     if (!time.disputed)
@@ -168,7 +168,7 @@ static void edit_map(struct tsm_request *r)
     if (rc == TSM_OK && !only_told)
         rc = apply_edit(r, &e, st.cluster, &err);
     if (own) { /* also when there is no majority now: the member asks again */
-        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_request_status(r, TSM_HTTP_OK);
         tsm_buf_byte(&r->text, '1');
     } else if (rc == TSM_OK) {
         rc = give_map(r, n, &err);
@@ -213,7 +213,7 @@ static void change(struct tsm_request *r)
         if (rc == TSM_OK)
             rc = tsm_call_check_map(r, false, &err);
         if (rc == TSM_OK)
-            tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+            tsm_request_status(r, TSM_HTTP_NO_CONTENT);
         answer(r, rc, &err);
     }
     tsm_request_done(r);

@@ -22,11 +22,11 @@ static void serve(struct tsm_request *r, answer_fn *answer)
         if (rc == TSM_OK)
             rc = answer(r, &out, &err);
         if (rc == TSM_OK) {
-            tsm_request_status(r, MHD_HTTP_OK);
+            tsm_request_status(r, TSM_HTTP_OK);
             r->type = "application/octet-stream";
             tsm_buf_str(&r->text, tsm_buf_view(&out));
         } else if (rc == TSM_EQUERY) {
-            tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+            tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err.msg);
         } else {
             tsm_request_failed(r, rc, err.msg);
         }

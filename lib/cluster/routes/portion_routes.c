@@ -19,11 +19,11 @@ enum { DELETES_WAIT_MS = 5000, CHANGE_MOST = 7 << 20 };
 
 static void finish(struct tsm_request *r, int rc, const struct tsm_err *err)
 {
-    int status = rc == TSM_EQUERY      ? MHD_HTTP_BAD_REQUEST
-                 : rc == TSM_ENOTFOUND ? MHD_HTTP_GONE
-                 : rc == TSM_ESTOP     ? MHD_HTTP_PRECONDITION_FAILED
-                 : rc == TSM_ECONFLICT ? MHD_HTTP_UNPROCESSABLE_CONTENT
-                 : rc == TSM_ELOCKED   ? MHD_HTTP_LOCKED
+    int status = rc == TSM_EQUERY      ? TSM_HTTP_BAD_REQUEST
+                 : rc == TSM_ENOTFOUND ? TSM_HTTP_GONE
+                 : rc == TSM_ESTOP     ? TSM_HTTP_PRECONDITION_FAILED
+                 : rc == TSM_ECONFLICT ? TSM_HTTP_UNPROCESSABLE_CONTENT
+                 : rc == TSM_ELOCKED   ? TSM_HTTP_LOCKED
                                        : 0;
     if (status)
         tsm_request_error(r, status, "%s", err->msg);
@@ -210,7 +210,7 @@ static int answer_page(struct tsm_request *r, struct tsm_err *err)
     else
         rc = read_page(n, &g, &page, err);
     if (rc == TSM_OK) {
-        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_request_status(r, TSM_HTTP_OK);
         r->type = "application/octet-stream";
         tsm_portion_page_pack(&r->text, &page);
     }
@@ -373,7 +373,7 @@ static int propose(struct tsm_request *r, struct tsm_err *err)
     }
     if (rc == TSM_OK) {
         TSM_API_COUNT(tsm_call(r)->api, points_written, count_values(c.records));
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     }
     return rc;
 }
@@ -392,6 +392,6 @@ void tsm_cluster_post_portion_change(struct tsm_request *r)
 
 void tsm_cluster_post_tap(struct tsm_request *r)
 {
-    tsm_request_error(r, MHD_HTTP_GONE, "a move by this tsm-cluster can lose values: upgrade it");
+    tsm_request_error(r, TSM_HTTP_GONE, "a move by this tsm-cluster can lose values: upgrade it");
     tsm_request_done(r);
 }

@@ -26,12 +26,12 @@ static void tell_of_files(struct tsm_request *r)
     if (n->grouped && st.leads) /* after a flush the leader lists all shards that have changed */
         (void)tsm_node_flush(n, NULL);
     if (!n->grouped) {
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     } else if (st.leads && tsm_parameter(&r->url, TSM_STR("wait")).n &&
                tsm_files_wait_for_majority(n->files, &err) != TSM_OK) {
-        tsm_request_error(r, MHD_HTTP_GATEWAY_TIMEOUT, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_GATEWAY_TIMEOUT, "%s", err.msg);
     } else if (st.leads) {
-        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_request_status(r, TSM_HTTP_OK);
         tsm_buf_printf(&r->text, "%016" PRIx64, st.cluster);
         if (tsm_parameter(&r->url, TSM_STR("members")).n)
             tsm_buf_printf(&r->text, " %u", (unsigned)st.members);
@@ -39,7 +39,7 @@ static void tell_of_files(struct tsm_request *r)
         size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
         count = count < TSM_RAFT_MEMBERS_MOST ? count : TSM_RAFT_MEMBERS_MOST;
         tsm_files_check_soon(n->files); /* the lead may have moved during the run */
-        tsm_request_error(r, MHD_HTTP_CONFLICT, "%s leads the group", leader_of(members, count));
+        tsm_request_error(r, TSM_HTTP_CONFLICT, "%s leads the group", leader_of(members, count));
     }
     tsm_request_done(r);
 }
@@ -59,13 +59,13 @@ static void read_object(struct tsm_request *r)
     struct tsm_err err = {0};
     struct tsm_buf silent = {0};
     if (!r->local) {
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "this is only done over the Unix socket");
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "this is only done over the Unix socket");
     } else if (tsm_readers_ask(r->ctx, tsm_parameter(&r->url, TSM_STR("pool")),
                                tsm_parameter(&r->url, TSM_STR("object")), &silent,
                                &err) != TSM_OK) {
-        tsm_request_error(r, MHD_HTTP_CONFLICT, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_CONFLICT, "%s", err.msg);
     } else {
-        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_request_status(r, TSM_HTTP_OK);
         tsm_buf_str(&r->text, tsm_buf_view(&silent));
     }
     tsm_buf_release(&silent);

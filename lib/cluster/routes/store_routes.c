@@ -17,9 +17,9 @@ static void change(struct tsm_request *r,
         int rc = n->stores ? run(n->stores, text, &err)
                            : tsm_err_set(&err, TSM_EUSAGE, "this node looks after no stores");
         if (rc == TSM_OK)
-            tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+            tsm_request_status(r, TSM_HTTP_NO_CONTENT);
         else if (rc == TSM_EUSAGE || rc == TSM_EQUERY)
-            tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+            tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err.msg);
         else
             tsm_request_failed(r, rc, err.msg);
         tsm_free(text);

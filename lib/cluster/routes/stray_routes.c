@@ -11,7 +11,7 @@ static void give_strays(struct tsm_request *r)
 {
     struct tsm_err err = {0};
     if (tsm_request_may_change(r) && tsm_call_need_admin(r) && tsm_call_enter(r)) {
-        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_request_status(r, TSM_HTTP_OK);
         int rc = tsm_node_settle(r->ctx, true, &err);
         if (rc == TSM_OK)
             rc = tsm_node_find_strays(tsm_node_sharding(r->ctx), &r->text, &err);

@@ -14,7 +14,7 @@ static bool may_change(struct tsm_request *r)
     if (!tsm_request_may_change(r) || !tsm_call_need_admin(r))
         return false;
     if (tsm_call(r)->enrolled)
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "this needs an administrator, not a credential");
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "this needs an administrator, not a credential");
     else if (tsm_follower_is_elsewhere(n->follower))
         tsm_request_failed(r, TSM_EBUSY, "this node is not of the first group");
     return !r->status;
@@ -23,9 +23,9 @@ static bool may_change(struct tsm_request *r)
 static void answer(struct tsm_request *r, int rc, const struct tsm_err *err)
 {
     if (rc == TSM_OK)
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     else if (rc == TSM_EQUERY)
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err->msg);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err->msg);
     else
         tsm_request_failed(r, rc, err->msg);
 }
@@ -39,9 +39,9 @@ static void enrol(struct tsm_request *r)
                                                  ? tsm_meta_credential(tsm_call(r)->meta, hash)
                                                  : NULL;
     if (own && !own->revoked) /* the first answer was lost */
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     else if (!tsm_call(r)->auth) /* nobody has checked the password */
-        tsm_request_error(r, MHD_HTTP_NOT_FOUND, "without --auth there are no credentials");
+        tsm_request_error(r, TSM_HTTP_NOT_FOUND, "without --auth there are no credentials");
     else if (may_change(r))
         answer(r, tsm_node_enrol(tsm_node_sharding(r->ctx), hash, holder, &err), &err);
     tsm_request_done(r);
@@ -78,9 +78,9 @@ void tsm_cluster_get_is_group(struct tsm_request *r)
     if (!st.cluster)
         tsm_request_failed(r, TSM_EBUSY, "this node has not joined its group yet");
     else if (url.n && (st.shut_out || !tsm_follower_has_url(n->follower, url)))
-        tsm_request_error(r, MHD_HTTP_CONFLICT, "this node has another URL");
+        tsm_request_error(r, TSM_HTTP_CONFLICT, "this node has another URL");
     else if (tsm_str_eq(tsm_parameter(&r->url, TSM_STR("id")), tsm_str_of(own)))
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     else
-        tsm_request_error(r, MHD_HTTP_CONFLICT, "this node is of another group");
+        tsm_request_error(r, TSM_HTTP_CONFLICT, "this node is of another group");
 }

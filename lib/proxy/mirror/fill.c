@@ -31,7 +31,7 @@ static bool find_server(struct tsm_request *r, size_t *server)
         tsm_buf_printf(&all, "%s%.*s", i ? ", " : "", (int)name.n, name.p);
     }
     if (*server == s->n)
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "the parameter server must be one of %s",
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "the parameter server must be one of %s",
                           tsm_buf_cstr(&all));
     tsm_buf_release(&all);
     return *server < s->n;
@@ -174,7 +174,7 @@ static void answer_fill(struct tsm_request *r, size_t server, bool copies)
     p->core.opt.log(p->core.opt.log_ctx, tsm_buf_cstr(&text));
     tsm_account_enter(account);
     if (rc == TSM_OK) {
-        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_request_status(r, TSM_HTTP_OK);
         tsm_buf_puts(&r->text, "{\"message\":");
         tsm_json_string(&r->text, tsm_buf_view(&text));
         tsm_buf_puts(&r->text, "}\n");
@@ -195,9 +195,9 @@ static void run_fill(struct tsm_request *r)
     if (!find_server(r, &server)) {
         /* the answer has been set */
     } else if (copies && how.n && !tsm_str_eq(how, TSM_STR("true"))) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "the parameter copy must be true or false");
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "the parameter copy must be true or false");
     } else if (atomic_exchange(&p->fills, true)) {
-        tsm_request_error(r, MHD_HTTP_CONFLICT, "this proxy fills a server already");
+        tsm_request_error(r, TSM_HTTP_CONFLICT, "this proxy fills a server already");
     } else {
         answer_fill(r, server, copies);
         atomic_store(&p->fills, false);
@@ -217,18 +217,18 @@ static void run_mark(struct tsm_request *r)
     if (!find_server(r, &server)) {
         /* the answer has been set */
     } else if (state == TSM_HOLDINGS && !sheds) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST,
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST,
                           "the state must be whole, lacking, filling or shed");
     } else if (atomic_load(&p->fills) &&
                tsm_holdings_get(p->holdings, server) == TSM_HOLDING_FILLING) {
-        tsm_request_error(r, MHD_HTTP_CONFLICT, "this proxy fills a server already");
+        tsm_request_error(r, TSM_HTTP_CONFLICT, "this proxy fills a server already");
     } else if (sheds && tsm_holdings_get(p->holdings, server) != TSM_HOLDING_FILLING) {
-        tsm_request_error(r, MHD_HTTP_CONFLICT, "the server is not being filled");
+        tsm_request_error(r, TSM_HTTP_CONFLICT, "the server is not being filled");
     } else if ((sheds ? tsm_mirrors_shed(p, server, control, &err)
                       : mark_here(p, server, state, control, &err)) == TSM_OK) {
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        tsm_request_status(r, TSM_HTTP_NO_CONTENT);
     } else {
-        tsm_request_error(r, MHD_HTTP_INTERNAL_SERVER_ERROR, "%s", err.msg);
+        tsm_request_error(r, TSM_HTTP_INTERNAL_SERVER_ERROR, "%s", err.msg);
     }
     tsm_request_done(r);
 }

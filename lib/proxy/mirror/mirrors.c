@@ -335,7 +335,7 @@ static int answer_with(const struct changing *c, struct tsm_request *r, struct t
     if (!c->answers)
         return tsm_err_set(err, TSM_EUNKNOWN, "%.*s", (int)why.n, why.p);
     if (c->refused)
-        tsm_request_error_text(r, MHD_HTTP_BAD_REQUEST, tsm_buf_view(&c->answer));
+        tsm_request_error_text(r, TSM_HTTP_BAD_REQUEST, tsm_buf_view(&c->answer));
     else
         tsm_buf_str(answer, tsm_buf_view(&c->answer));
     return c->refused ? TSM_EACCESS : TSM_OK;
@@ -356,7 +356,7 @@ static int authorize(struct tsm_mirrors *p, struct tsm_request *r, const struct 
         return rc;
     rc = tsm_access_query(m, r->user, what->ast, what->database, err);
     if (rc != TSM_OK)
-        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "error authorizing query: %s", err->msg);
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "error authorizing query: %s", err->msg);
     if (!tsm_access_is_admin(m, r->user))
         *user = r->user;
     tsm_meta_unref(m);
@@ -431,7 +431,7 @@ int tsm_mirrors_change(struct tsm_mirrors *p, struct tsm_request *r, const struc
     if (what->database.n && memchr(what->database.p, 0, what->database.n))
         fault = "the name of the database has a zero byte"; /* it separates a parcel's address */
     if (fault) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", fault);
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", fault);
         return TSM_EACCESS;
     }
     int rc = settle(p, r, what, &text, err);
