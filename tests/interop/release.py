@@ -10,9 +10,11 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
+import release_group
 from raftd import Raftd
 from testbed import free_port, wait_until
 
@@ -174,6 +176,23 @@ def store_dense(programs, work):
     run(programs, "tsm-cluster", "-d", work / "dense-evicted", "backup", work / "dense-backup")
 
 
+def pack(work, names, archive):
+    subprocess.run(["tar", "-cJf", archive, "--hard-dereference", "--exclude=*.sock",
+                    "--numeric-owner", "-C", work, *sorted(names)], check=True)
+
+
+def record_group(programs, version):
+    def store(leader):
+        assert leader.write("db", "\n".join(POINTS))[0] == 204
+        leader.execute(STATEMENTS, "db")
+        assert leader.write("db", CORRECTION)[0] == 204
+
+    with tempfile.TemporaryDirectory() as folder:
+        release_group.record(programs, version, Path(folder), store)
+        pack(folder, ["answers.json", "pool", "member0", "member1", "member2"],
+             HERE / "releases" / f"{version}-group.tar.xz")
+
+
 def record(programs, version):
     work, to = Path("/var/tmp/tsmkit-release"), HERE / "releases" / version
     (work / "servers").mkdir(parents=True)
@@ -187,11 +206,10 @@ def record(programs, version):
             store_in_pool(programs, work)
         if "dense" in options(programs, "tsm-compact"):
             store_dense(programs, work)
-        names = sorted(path.name for path in work.iterdir() if path.is_dir())
-        subprocess.run(["tar", "-cJf", f"{to}.tar.xz", "--hard-dereference", "--exclude=*.sock",
-                        "--numeric-owner", "-C", work, *names], check=True)
+        pack(work, (path.name for path in work.iterdir() if path.is_dir()), f"{to}.tar.xz")
     finally:
         shutil.rmtree(work)
+    record_group(programs, version)
 
 
 if __name__ == "__main__":
