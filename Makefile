@@ -210,19 +210,17 @@ $(BUILD)/torture/next-raftd: $(call objects_of,tsm-raftd) $(BUILD)/tests/torture
 	@mkdir -p $(@D)
 	$(call brief,LD)$(CC) $(LDFLAGS) -Wl,--wrap=tsm_entry_level_known -o $@ $^ $(LDLIBS)
 
-# The programs of earlier releases, in $(BUILD)/torture/VERSION: the last two, which also get the
-# links last and before-last, and those that a test names. Without their commits, tests skip.
-RELEASES := $(shell awk '$$1 == "Commit:" {print version "=" $$2} NF {version = $$2}' CHANGELOG.md)
-LAST_RELEASES = $(foreach r,$(wordlist 1,2,$(RELEASES)),$(firstword $(subst =, ,$(r))))
-TESTED_RELEASES = $(sort 0.3.0 0.4.0 0.5.0 $(LAST_RELEASES))
-releases: $(TESTED_RELEASES:%=$(BUILD)/torture/%)
-	@ln -sfn $(word 1,$(LAST_RELEASES)) $(BUILD)/torture/last
-	@ln -sfn $(word 2,$(LAST_RELEASES)) $(BUILD)/torture/before-last
+# The programs of the last release, in $(BUILD)/torture/VERSION with the link `last`. Without its
+# commit, tests skip.
+RELEASED := $(shell awk '$$1 == "Commit:" {print version, $$2; exit} NF {version = $$2}' CHANGELOG.md)
+LAST_RELEASE = $(word 1,$(RELEASED))
+releases: $(BUILD)/torture/$(LAST_RELEASE)
+	@ln -sfn $(LAST_RELEASE) $(BUILD)/torture/last
 
 # Without sanitizers: what they find in a release cannot be changed any more.
 RELEASE = $(BUILD)-release-$(@F)
-COMMIT = $(patsubst $(@F)=%,%,$(filter $(@F)=%,$(RELEASES)))
-$(TESTED_RELEASES:%=$(BUILD)/torture/%): | $(READY)
+COMMIT = $(word 2,$(RELEASED))
+$(BUILD)/torture/$(LAST_RELEASE): | $(READY)
 	@rm -rf $(RELEASE) && mkdir -p $(RELEASE)/programs $(@D)
 	$(call brief,MK)if git cat-file -e '$(COMMIT)^{commit}' 2>/dev/null; then \
 	    git archive $(COMMIT) | tar -x -C $(RELEASE) && \
@@ -380,7 +378,7 @@ coverage:
 	    CFLAGS='$(COVERAGE_FLAGS)' LDFLAGS='-fprofile-instr-generate -fuse-ld=lld' \
 	    all test-helpers $(UNIT_GOALS:%=$(COVERAGE_BUILD)/%)
 	@$(if $(SLOW),$(MAKE) --no-print-directory $(PARALLEL) $(WITH_CCACHE) $(SLOW_GOALS))
-	@ln -sf $(abspath $(addprefix $(BUILD)/torture/,$(TESTED_RELEASES) last before-last)) $(COVERAGE_BUILD)/torture
+	@ln -sf $(abspath $(addprefix $(BUILD)/torture/,$(LAST_RELEASE) last)) $(COVERAGE_BUILD)/torture
 	@BUILD="$(abspath $(COVERAGE_BUILD))" bash tests/coverage.sh $(SUITES)
 
 # One suite, without installing anything.

@@ -71,7 +71,7 @@ programs() {
         fuzz) [ -n "${SANITIZER-}" ] || printf '%s\n' fuzz growth ;;
         lifecycle)
             printf '%s\n' lifecycle/scripts/*.txt | sed 's|scripts/||; s/\.txt$//'
-            printf '%s\n' lifecycle/upgrade{,-before-last,-0.3.0}
+            printf '%s\n' lifecycle/upgrade
             ;;
         lifecycle/*) programs lifecycle | grep -xF "$name" ;;
         tools/*.bats) [ -f "$name" ] && bats_parts "$name" ;;

@@ -42,7 +42,6 @@ fi
 start() {
     local limit=1200 file=${1%%:*} part=${1#*:} # the limit is in seconds
     local bats=(bats --tap --print-output-on-failure)
-    local upgrade=(python3 tests/lifecycle/upgrade.py --order 'all parts in turns')
     case $1 in
     cpus64/*)
         TSM_TEST_CPUS=64 start "${1#*/}"
@@ -57,8 +56,7 @@ start() {
     *.bats:slow) set -- "${bats[@]}" --filter-tags '!quick' "tests/$file" ;;
     *.test) set -- "tests/$1" ;;
     *.test:*) set -- "tests/$file" "$part" ;;
-    lifecycle/upgrade) set -- "${upgrade[@]}" ;;
-    lifecycle/upgrade-*) set -- "${upgrade[@]}" --last "$BUILD/torture/${1#*-}" ;;
+    lifecycle/upgrade) set -- python3 tests/lifecycle/upgrade.py --order 'all parts in turns' ;;
     lifecycle/*) set -- python3 tests/lifecycle/run.py --scripts "tests/${1/\///scripts/}.txt" ;;
     lint:*) limit=3600 && set -- bash tests/lint.sh "$part" ;;
     search/*) set -- bash tests/search.sh --tap "${1#*/}" ;;

@@ -169,7 +169,7 @@ static const char *lacks(const json_t *new)
                                            "its clock is wrong"};
     if (!new)
         return "start its tsm-raftd with an empty directory and --join";
-    if (json_is_false(json_object_get(new, "ready"))) /* release 0.5.0 tells only the trouble */
+    if (json_is_false(json_object_get(new, "ready")))
         return tsm_cluster_text(new, "trouble");
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++)
         if (strcmp(tsm_cluster_text(new, "trouble"), troubles[i]) == 0)

@@ -38,8 +38,7 @@ static int ask_sizes(const struct tsm_cluster *c, const struct tsm_meta *m, stru
                      struct tsm_err *err)
 {
     const struct tsm_client_request r = {.path = "/cluster/sizes",
-                                         .timeout = c->timeout ? c->timeout : TIMEOUT,
-                                         .no_route = "it needs a release after 0.3.0"};
+                                         .timeout = c->timeout ? c->timeout : TIMEOUT};
     struct tsm_target *t = NULL;
     struct tsm_client_options client = tsm_server_options(&c->common);
     client.total_timeout = c->timeout;

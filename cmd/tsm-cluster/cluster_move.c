@@ -75,7 +75,7 @@ int tsm_cluster_move(struct tsm_cluster *c, struct tsm_err *err)
     struct tsm_meta meta;
     struct tsm_str database, measurement;
     struct tsm_move_options o = begin(c);
-    int rc = tsm_move_get_map(&o, &meta, err);
+    int rc = o.get_map(o.ctx, &meta, err);
     if (rc != TSM_OK)
         return rc;
     rc = tsm_cluster_split_name(&meta, c->operands[0], &database, &measurement, err);
@@ -101,7 +101,7 @@ int tsm_cluster_drain(struct tsm_cluster *c, struct tsm_err *err)
     struct tsm_map_edit cancel = {.kind = TSM_MAP_DRAIN};
     if (c->parts)
         return tsm_err_set(err, TSM_EUSAGE, "'drain' moves all parts: it takes no --parts");
-    int rc = tsm_move_get_map(&o, &meta, err);
+    int rc = o.get_map(o.ctx, &meta, err);
     if (rc != TSM_OK)
         return rc;
     rc = parse_group(&meta, c->operands[0], &cancel.group, err);

@@ -27,7 +27,6 @@ static int ask(const struct scrub *s, const char *path, const char *member, json
                                    .parameters = &p,
                                    .nparameters = !!member,
                                    .get = !member,
-                                   .no_route = "it was asked through a node of 0.5.0 or older",
                                    .expected = {TSM_EACCESS},
                                    .otherwise = TSM_EBUSY,
                                    .timeout = s->c->timeout};
@@ -37,7 +36,7 @@ static int ask(const struct scrub *s, const char *path, const char *member, json
     *answer = rc == TSM_OK ? json_loadb((char *)out.data, out.len, 0, NULL) : NULL;
     tsm_buf_release(&out);
     if (rc == TSM_ENOTFOUND || (rc == TSM_OK && !*answer))
-        return tsm_err_set(err, TSM_EIO, "name a node of a release after 0.5.0, and not a proxy");
+        return tsm_err_set(err, TSM_EIO, "name a node, and not a proxy");
     return rc;
 }
 

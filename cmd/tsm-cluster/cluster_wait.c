@@ -46,11 +46,9 @@ static int check_map(const struct tsm_cluster *c, const char *path, struct tsm_e
     return rc;
 }
 
-/* Release 0.5.0 gives no verdict. */
 static bool is_ready(const json_t *member)
 {
-    const json_t *ready = json_object_get(member, "ready");
-    return ready ? json_is_true(ready) : strcmp(tsm_cluster_text(member, "trouble"), "silent") != 0;
+    return json_is_true(json_object_get(member, "ready"));
 }
 
 static int not_ready(const json_t *member, struct tsm_err *err)
@@ -97,7 +95,7 @@ static int check_proxy(const struct tsm_cluster *c, struct tsm_err *err)
         return rc;
     rc = get(c, "/query?q=SHOW+DATABASES&consistency=strong", err); /* renews its map */
     if (rc == TSM_OK && c->groups)
-        tsm_cluster_say(c, "the groups were not counted: this proxy is too old to show its map");
+        tsm_cluster_say(c, "the groups were not counted: this proxy has no map");
     return rc;
 }
 

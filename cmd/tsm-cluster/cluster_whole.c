@@ -57,8 +57,7 @@ static int find_first(struct taking *t, struct tsm_err *err)
     struct tsm_group_entry g;
     const struct tsm_group_map *map = &t->b.meta.map;
     if (!map->keeper)
-        return tsm_err_set(err, TSM_EBUSY,
-                           "the backup of a cluster needs a release after 0.3.0 on all nodes");
+        return tsm_err_set(err, TSM_EBUSY, "the first group has not entered its id in the map yet");
     for (size_t i = 0; nth_group(t, i, &g) && g.id != map->keeper;)
         i++;
     int rc = tsm_succession_check(map, err);

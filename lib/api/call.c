@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/release.h"
 #include "base/time.h"
 #include "base/num.h"
 #include "meta/meta_view.h"
@@ -163,6 +164,14 @@ static bool is_large_write(const struct tsm_request *r)
            length >= TSM_SPARES_BODY / (r->content_encoding.n ? PACKED : 1);
 }
 
+/* Only proxies and nodes tell which map they know, and up to 0.4.0 they sent no X-Tsm-On-Close.
+ * The requests of 0.5.0 and 0.6.0 are those of 0.7.0. Later ones have TSM_RELEASE_HEADER. */
+static bool is_from_old_proxy(const struct tsm_request *r)
+{
+    return tsm_str_starts(r->path, TSM_STR("/cluster/")) &&
+           tsm_parameter(&r->url, TSM_STR("known")).n && !tsm_request_ends_with_client(r);
+}
+
 void tsm_call_begin(void *api, struct tsm_request *r)
 {
     struct tsm_api_call *call = r->state = tsm_arena_calloc(&r->arena, sizeof *call);
@@ -175,10 +184,14 @@ void tsm_call_begin(void *api, struct tsm_request *r)
     tsm_request_header(r, "X-Influxdb-Version",
                        tsm_str_of(tsm_dialect_release(call->opt->dialect)));
     if (!call->api->service->plain)
-        tsm_request_header(r, "X-Tsmkit-Version", TSM_STR(TSM_VERSION_TEXT));
+        tsm_request_header(r, TSM_RELEASE_HEADER, TSM_STR(TSM_VERSION_TEXT));
     if (r->route && tsm_request_origin_is_allowed(r))
         add_cors(r);
-    if (r->route && call->api->service->accept)
+    if (r->route && is_from_old_proxy(r))
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST,
+                          "this server needs tsmkit " TSM_RELEASE_FLOOR
+                          " or later on proxies and nodes: upgrade this one");
+    else if (r->route && call->api->service->accept)
         check_accepted(r, call->api->service);
     call->unleased = needs_lease(r) && !tsm_freshness_is_leased(call->api->service->freshness);
     if (is_large_write(r))

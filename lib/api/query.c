@@ -538,11 +538,10 @@ static bool reads(const struct tsm_query_request *q)
 }
 
 /* A change is carried out also if its sender has gone. But our own programs close the connection
- * to cancel. Those of older releases are known by what they ask for. */
+ * to cancel. */
 static bool outlasts_client(const struct tsm_query_request *q)
 {
-    return any_changes(q) && !tsm_request_ends_with_client(q->r) && !tsm_call(q->r)->rows_stream &&
-           !tsm_call_was_routed(q->r);
+    return any_changes(q) && !tsm_request_ends_with_client(q->r);
 }
 
 /* Reads and parses the query. False: an answer has been set. When the query cannot run, q->code

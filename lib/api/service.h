@@ -143,6 +143,8 @@ struct tsm_service {
      */
     int (*enter)(void *ctx, struct tsm_str seen, bool strong, struct tsm_err *err);
     void (*index)(void *ctx, char text[TSM_INDEX_TEXT]);
+    /* Whether even a write must enter() first, as the group takes none yet. May be NULL. */
+    bool (*is_starting)(void *ctx);
     bool (*leads)(void *ctx); /* Whether this member is the leader. May be NULL. */
     /* Whether other members have the same points. May be NULL. */
     bool (*has_peers)(void *ctx);

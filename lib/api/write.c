@@ -364,7 +364,7 @@ static bool waits_for_news(struct tsm_request *r, struct tsm_str database, struc
     const struct tsm_service *s = call->api->service;
     if ((!s->enter && !s->in_cluster) || call->caught_up || !database.n || !tsm_call_need_meta(r))
         return false;
-    bool may = may_write(r, database, rp);
+    bool may = may_write(r, database, rp) && !(s->is_starting && s->is_starting(s->ctx));
     if (may && !(awaits_hand_over(find_database(r, database)) && tsm_call_is_behind(r)))
         return false;
     tsm_request_hand_over(r, r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES,

@@ -21,8 +21,7 @@ int tsm_dense_ask(struct tsm_client *server, enum tsm_dense choice, struct tsm_e
         .path = "/cluster/dense", .parameters = &files, .nparameters = 1, .response = &head};
     int rc = tsm_client_call(server, &r, NULL, err);
     if (head.reason == TSM_REASON_NO_ROUTE)
-        rc = tsm_err_set(err, TSM_EQUERY, "--dense: %s is no tsm-raftd, or too old for dense files",
-                         tsm_client_name(server));
+        rc = tsm_err_set(err, TSM_EQUERY, "--dense: %s is no tsm-raftd", tsm_client_name(server));
     else if (head.code != TSM_OK)
         rc = tsm_err_wrap(err, rc == TSM_EBUSY ? TSM_ELOCKED : TSM_EQUERY, "--dense");
     return rc;

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/num.h"
+#include "base/release.h"
 #include "base/time.h"
 #include "base/url.h"
 #include "store/disk/data_dir.h"
@@ -50,7 +51,7 @@ struct tsm_client {
     struct tsm_liveness liveness;
     bool silent, warned; /* `warned` lasts until the next response. */
     bool own;            /* the answer is that of the server itself */
-    char content_type[64], index[64], limits[64], reason[64];
+    char content_type[64], index[64], limits[64], reason[64], release[64];
     int64_t time, date;
     unsigned retry_after;
     enum tsm_server_role role;
@@ -240,9 +241,10 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
     c->answered = c->answered ? c->answered : tsm_monotonic();
     c->head_bytes += (curl_off_t)n;
     if (n > 5 && strncmp(p, "HTTP/", 5) == 0) { /* a new answer; the one before was 100 Continue */
-        c->content_type[0] = c->index[0] = c->limits[0] = c->reason[0] = 0;
+        c->content_type[0] = c->index[0] = c->limits[0] = c->reason[0] = c->release[0] = 0;
         c->retry_after = 0;
-    } else if (tsm_curl_header(p, n, "X-Tsmkit-Version", &v)) {
+    } else if (tsm_curl_header(p, n, TSM_RELEASE_HEADER, &v)) {
+        keep(c->release, v);
         c->tsmkit = true;
     } else if (tsm_curl_header(p, n, "X-Influxdb-Version", &v)) {
         c->own = true;
@@ -272,12 +274,25 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
     return n;
 }
 
+/* A daemon of any release serves InfluxDB's API, so that its points can be copied out. */
+static int check_release(const struct tsm_client *c, const struct tsm_client_request *r,
+                         struct tsm_err *err)
+{
+    static const char *const common[] = {"/ping", "/health", "/query", "/write"};
+    for (size_t i = 0; i < sizeof common / sizeof *common; i++)
+        if (tsm_str_starts(tsm_str_of(r->path), tsm_str_of(common[i])))
+            return TSM_OK;
+    return tsm_release_check(c->shown, c->release, err);
+}
+
 static size_t on_body(char *p, size_t size, size_t n, void *ctx)
 {
     struct tsm_client *c = ctx;
     long status = 0;
     n *= size;
     c->curl.easy_getinfo(c->handle, CURLINFO_RESPONSE_CODE, &status);
+    if (check_release(c, c->request, NULL) != TSM_OK)
+        return n;
     if (status / 100 != 2) {
         size_t room = c->text->len < ERROR_MAX ? ERROR_MAX - c->text->len : 0;
         tsm_buf_add(c->text, p, n < room ? n : room);
@@ -601,6 +616,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     headers = add_header(c, headers, "Authorization", r->authorization);
     headers = add_header(c, headers, "X-Tsm-Credential", r->credential);
     headers = c->curl.slist_append(headers, "X-Tsm-On-Close: cancel");
+    headers = c->curl.slist_append(headers, TSM_RELEASE_HEADER ": " TSM_VERSION_TEXT);
     headers = c->curl.slist_append(headers, "Expect:"); /* no round trip before the body */
     if (!r->form)
         headers = c->curl.slist_append(headers, "Content-Type: text/plain; charset=utf-8");
@@ -647,6 +663,10 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     if (done != CURLE_OK)
         return tsm_err_set(err, code_of(r, done, why), "%s: %s%s", tsm_shown(c->shown).text,
                            *why ? why : c->curl.easy_strerror(done), hint);
+    if (check_release(c, r, err) != TSM_OK) {
+        *head = (struct tsm_response){0};
+        return TSM_EUSAGE;
+    }
     if (head->code == TSM_OK)
         return TSM_OK;
     if (r->refusal)
@@ -662,13 +682,12 @@ int tsm_client_result(int rc, const struct tsm_client_request *r, const char *se
     if (r->response)
         *r->response = *head;
     if (rc == TSM_OK && head->code != TSM_OK) {
-        bool expected = !r->otherwise,
-             no_route = r->no_route && head->reason == TSM_REASON_NO_ROUTE;
+        bool expected = !r->otherwise;
         for (size_t i = 0; i < sizeof r->expected / sizeof *r->expected; i++)
             expected |= r->expected[i] == head->code;
         rc = TSM_FAIL(err, expected ? head->code : r->otherwise,
                       head->reason ? head->reason : tsm_reason_of_text(tsm_buf_cstr(text)), "%s",
-                      no_route ? r->no_route : tsm_buf_cstr(text));
+                      tsm_buf_cstr(text));
         if (r->named)
             tsm_err_wrap(err, rc, "%s", server);
     }

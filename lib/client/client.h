@@ -122,9 +122,8 @@ struct tsm_client_request {
 
     /* The rest says how tsm_client_call() and tsm_target_call() report an error response. */
     int expected[5],
-        otherwise;        /* a code that is not expected becomes `otherwise`, if that is set */
-    const char *no_route; /* the message if the server does not know the path; or NULL */
-    bool named;           /* the message begins with the name of the server */
+        otherwise; /* a code that is not expected becomes `otherwise`, if that is set */
+    bool named;    /* the message begins with the name of the server */
     struct tsm_response *response; /* is filled in, also after success; may be NULL */
 };
 

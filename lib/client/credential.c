@@ -113,14 +113,6 @@ bool tsm_credential_refused(struct tsm_credential *c, bool revoked)
 
 /* ---- enrolment ------------------------------------------------------------------------------- */
 
-static bool has_old_group(const struct tsm_group_map *map)
-{
-    for (size_t i = 0; i < map->ngroups; i++)
-        if (map->groups[i].level < TSM_LEVEL_CLUSTER)
-            return true;
-    return false;
-}
-
 static void try_to_enrol(struct tsm_credential *c, tsm_enrol_fn *enrol, void *ctx,
                          struct tsm_err *news)
 {
@@ -141,7 +133,7 @@ void tsm_credential_keep(struct tsm_credential *c, const struct tsm_meta *m, tsm
     struct tsm_err news = {0};
     bool exists = atomic_load(&c->exists), doubted = atomic_load(&c->doubted);
     bool listed = exists && entry && !doubted;
-    atomic_store(&c->known, listed && !has_old_group(&m->map));
+    atomic_store(&c->known, listed);
     if (doubted)
         atomic_store(&c->doubted, false);
     if (exists && entry && entry->revoked)

@@ -37,11 +37,8 @@ static int call(const struct tsm_remote_copy *c, struct tsm_client_request r, st
 static int ask(const struct tsm_remote_copy *c, const char *path, struct tsm_buf *out,
                struct tsm_err *err)
 {
-    struct tsm_client_request r = {.path = path,
-                                   .expected = {TSM_EUNKNOWN},
-                                   .otherwise = TSM_EIO,
-                                   .no_route = "needs a release after 0.3.0",
-                                   .named = true};
+    struct tsm_client_request r = {
+        .path = path, .expected = {TSM_EUNKNOWN}, .otherwise = TSM_EIO, .named = true};
     return call(c, r, out, err);
 }
 

@@ -13,7 +13,7 @@
 
 enum { NUMBER = 8, PATH_SIZE = 192, MEMBERS = 8 };
 
-/* "copy=0" keeps older releases from making a copy. A load balancer is asked often enough to come
+/* With "copy=0" the daemon makes no copy. A load balancer is asked often enough to come
  * to each member. A daemon that cannot be asked fails the backup itself, which tells why. */
 uint64_t tsm_backup_find_reserve(const struct tsm_fs *fs, struct tsm_client_options opt,
                                  const char *dir, const char *path)

@@ -652,7 +652,7 @@ static int enrol(void *target, struct tsm_str hash, struct tsm_str holder, struc
                                    .otherwise = TSM_EACCESS,
                                    .response = &head};
     int rc = tsm_target_call(target, &r, NULL, err);
-    if (head.reason == TSM_REASON_NO_ROUTE) /* of release 0.3.0, or without --auth */
+    if (head.reason == TSM_REASON_NO_ROUTE) /* without --auth */
         rc = err->code = TSM_EBUSY;
     return rc;
 }

@@ -129,7 +129,7 @@ static int check_map(struct tsm_data_node *n, const struct tsm_raft_entry *entry
         return rc;
     if (tsm_map_version_was_old(&m->map, &entry->map, entry->index))
         rc = tsm_err_set(err, TSM_EMOVED, "another group may have this by now");
-    else if (points && !n->newer_catalog && atomic_load(&n->level) >= TSM_LEVEL_TYPES &&
+    else if (points && !n->newer_catalog && tsm_node_rules(n).maps_types &&
              misses_types(m, entry, points))
         rc = tsm_err_set(err, TSM_EMOVED, "the groups have agreed on another field type by now");
     tsm_meta_unref(m);
@@ -176,8 +176,8 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
     /* In a repair, a later PAST LIMIT must not reject acknowledged points. */
     bool by_policy = entry->limited == TSM_LIMITS_OF_POLICY && !n->newer_catalog;
     tsm_engine_override_limits(n->engine, by_policy ? NULL : &entry->limits);
-    tsm_engine_set_restoring(n->engine, entry->limited == TSM_LIMITS_NONE &&
-                                            atomic_load(&n->level) >= TSM_LEVEL_RESTORED);
+    tsm_engine_set_restoring(n->engine,
+                             entry->limited == TSM_LIMITS_NONE && tsm_node_rules(n).restores);
     int rc = check_map(n, entry, points, err);
     if (rc == TSM_OK)
         rc = write_in_window(n, entry, points, &w, err);
@@ -296,8 +296,7 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
                         bool *later, struct tsm_err *err)
 {
     struct tsm_change_run *run = NULL;
-    /* An older member proposes what a proxy sends, though it cannot carry it out. */
-    if (tsm_change_check_level(c, atomic_load(&n->level), err) != TSM_OK)
+    if (tsm_change_check_rules(c, err) != TSM_OK)
         return TSM_EQUERY;
     tsm_taps_changing(n->taps, n->engine, c);
     tsm_node_runs_before(n, c);
@@ -391,11 +390,11 @@ static int prune_groups(void *ctx, struct tsm_meta *m, struct tsm_err *err)
 /* Levels never go down: a new leader may propose one that is there already. */
 static int apply_level(struct tsm_data_node *n, uint64_t level, struct tsm_err *err)
 {
+    const struct tsm_log_rules old = tsm_node_rules(n), new = tsm_rules_at(level);
     int rc = tsm_entry_check_level(level, err);
-    if (rc == TSM_OK && n->files && level >= TSM_LEVEL_INVENTORY &&
-        atomic_load(&n->level) < TSM_LEVEL_INVENTORY)
+    if (rc == TSM_OK && n->files && new.inventory && !old.inventory)
         rc = n->begin_files(n->files, err);
-    if (rc == TSM_OK && level >= TSM_LEVEL_PRUNED && atomic_load(&n->level) < TSM_LEVEL_PRUNED)
+    if (rc == TSM_OK && new.prunes && !old.prunes)
         rc = tsm_engine_change_meta(n->engine, prune_groups, NULL, err);
     if (rc == TSM_OK && level > atomic_load(&n->level))
         tsm_node_set_level(n, level);
@@ -467,9 +466,7 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
         entry.change.index = c->index;
         if (entry.change.text.n)
             atomic_store(&n->last_change, c->index);
-        entry.change.notes_drops = atomic_load(&n->level) >= TSM_LEVEL_DROPS;
-        entry.change.prunes = atomic_load(&n->level) >= TSM_LEVEL_PRUNED;
-        entry.change.old_rules = atomic_load(&n->level) < TSM_LEVEL_LIMITS;
+        entry.change.rules = tsm_node_rules(n);
         entry.change.stored = atomic_load(&n->stored);
         return apply_change_once(n, &entry, own, later, err);
     }

@@ -10,49 +10,17 @@
 #include "store/disk/folder_names.h"
 #include "base/banned.h"
 
-/* At level 1 an entry has neither an id nor a map (cluster/state/entry.h). So a request with an id
- * is refused until this node knows the level of its group. One with a map is refused until that is
- * level 2: each group of a map gets there. */
-int tsm_node_check_level(struct tsm_data_node *n, const struct tsm_write_id *id, bool by_map,
-                         struct tsm_err *err)
-{
-    bool lost = atomic_load(&n->level) < TSM_LEVEL_MAP &&
-                (by_map || (id->sender && !atomic_load(&n->caught_up)));
-    return lost ? tsm_err_set(err, TSM_EBUSY, "this node has just started") : TSM_OK;
-}
-
-/* Whether older members would store a continuous query with another text. They do not refuse it,
- * so this can only be done before the log. */
-static bool would_be_altered(const struct tsm_change *c)
-{
-    struct tsm_ast ast;
-    struct tsm_buf stored = {0};
-    if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
-        ast.statements[0].kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
-        tsm_statement_print(&stored, &ast.statements[0]);
-    bool altered = stored.len && !tsm_str_eq(tsm_buf_view(&stored), c->text);
-    tsm_buf_release(&stored);
-    tsm_ast_release(&ast);
-    return altered;
-}
-
 /* Refuses a statement that a member cannot carry out, or a group that gets it with the map. */
 static int check_statement(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
 {
     const struct tsm_meta *m;
     struct tsm_raft_status st;
-    bool altered = !c->map.n && atomic_load(&n->level) < TSM_LEVEL_LIMITS && would_be_altered(c);
-    if (!altered && tsm_change_check_proposal(c, 1, NULL) == TSM_OK)
+    if (tsm_change_check_proposal(c, TSM_LEVEL_FLOOR, NULL) == TSM_OK)
         return TSM_OK;
     int rc = n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
     if (rc != TSM_OK)
         return rc;
     tsm_node_raise_level(n);
-    if (altered && atomic_load(&n->level) < TSM_LEVEL_LIMITS)
-        return tsm_err_set(err, TSM_EQUERY,
-                           "this continuous query needs level %d to keep its meaning: "
-                           "upgrade all nodes to a release after 0.3.0 first",
-                           TSM_LEVEL_LIMITS);
     rc = tsm_change_check_proposal(c, atomic_load(&n->level), err);
     if (rc != TSM_OK || !n->sharding.follower || tsm_node_change_is_own(c))
         return rc;
@@ -104,7 +72,7 @@ static int check_open(struct tsm_data_node *n, const struct tsm_change *c, struc
 static int propose(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
 {
     size_t len;
-    uint8_t *bytes = tsm_entry_change(atomic_load(&n->level), c, &len);
+    uint8_t *bytes = tsm_entry_change(c, &len);
     return tsm_node_propose(n, bytes, len, err);
 }
 
@@ -153,8 +121,6 @@ int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
 {
     struct tsm_account *account = tsm_account_enter(NULL);
     int rc = tsm_node_failure(n, err);
-    if (rc == TSM_OK)
-        rc = tsm_node_check_level(n, &c->id, false, err);
     if (rc == TSM_OK && !c->map.n && !tsm_node_change_is_own(c))
         rc = tsm_node_check_current(&n->sharding, err);
     if (rc == TSM_OK)
@@ -199,13 +165,11 @@ static int check_owners(struct tsm_data_node *n, const struct tsm_map_edit *e, s
     return rc;
 }
 
-/* Begins or ends the watch e->node, if there is one. */
+/* Begins or ends the watch e->node. */
 static int watch_placement(struct tsm_data_node *n, const struct tsm_map_edit *e, bool begins,
                            struct tsm_err *err)
 {
     size_t len;
-    if (!e->node)
-        return TSM_OK;
     uint8_t *bytes = tsm_watches_entry(e->node, e->node, (struct tsm_edit_claim){0}, e->database,
                                        e->measurements.items, begins, &len);
     return tsm_node_propose(n, bytes, len, err);
@@ -222,7 +186,7 @@ int tsm_node_propose_edit(struct tsm_data_node *n, const struct tsm_map_edit *e,
     struct tsm_err harmless; /* The watch also expires by itself. */
     int rc = TSM_EMOVED;
     for (int tries = 0; rc == TSM_EMOVED && tries < 3; tries++) {
-        set.node = atomic_load(&n->level) >= TSM_LEVEL_SPANS ? tsm_write_id_sender() : 0;
+        set.node = tsm_write_id_sender();
         if ((rc = watch_placement(n, &set, true, err)) != TSM_OK)
             return rc;
         if ((rc = check_owners(n, &set, err)) == TSM_OK)

@@ -43,7 +43,6 @@ struct job {
     struct job *next;
     uint64_t index; /* of the entry */
     uint64_t max_size, io_limit;
-    bool plain; /* by the level of the group when it came */
     struct tsm_compaction item;
     struct tsm_arena arena;
     char *line;
@@ -94,14 +93,8 @@ static uint64_t lower_limit(uint64_t a, uint64_t b)
     return !a || (b && b < a) ? b : a;
 }
 
-static bool is_plain(const struct tsm_compactor *c)
-{
-    return atomic_load(&c->node->level) < TSM_LEVEL_SERIES;
-}
-
-static int run(struct tsm_compactor *c, const struct tsm_compaction *item, bool plain,
-               uint64_t max_size, uint64_t io_limit, struct tsm_compaction_figures *figures,
-               struct tsm_err *err)
+static int run(struct tsm_compactor *c, const struct tsm_compaction *item, uint64_t max_size,
+               uint64_t io_limit, struct tsm_compaction_figures *figures, struct tsm_err *err)
 {
     struct tsm_data_node *n = c->node;
     struct tsm_lock lock = {0};
@@ -115,7 +108,6 @@ static int run(struct tsm_compactor *c, const struct tsm_compaction *item, bool 
         .memory = (size_t)MEMORY_MB << 20,
         .io_limit = lower_limit(c->opt.io_limit, io_limit),
         .max_size = max_size,
-        .plain = plain,
         .guarded = n->dir,
         .reserve = c->opt.reserve,
         .stop = is_closing,
@@ -166,7 +158,7 @@ static void *runner_main(void *arg)
         /* Earlier deletes may have made its inputs on the leader. Without them it only fails. */
         if (!j->own && !tsm_node_undone_since(c->node))
             (void)tsm_node_wait_removed(c->node, j->index, DELETES_MS, NULL);
-        int rc = run(c, &j->item, j->plain, j->max_size, j->io_limit, &figures, &err);
+        int rc = run(c, &j->item, j->max_size, j->io_limit, &figures, &err);
         if (j->own)
             ((struct tsm_compactor_call *)j->own)->figures = figures;
         pthread_mutex_lock(&c->mutex);
@@ -190,7 +182,6 @@ void tsm_compactor_add(struct tsm_compactor *c, struct tsm_str body, struct tsm_
                                 : tsm_err_set(&err, TSM_ENOTFOUND, "nothing is compacted here");
     if (rc == TSM_OK) {
         j->index = atomic_load(&c->node->index);
-        j->plain = is_plain(c);
         j->max_size = tsm_get_be64((const uint8_t *)body.p);
         j->io_limit = tsm_get_be64((const uint8_t *)body.p + 8);
         j->line = tsm_strndup(body.p + HEAD, body.n - HEAD);
@@ -288,7 +279,7 @@ static int execute(void *ctx, const struct tsm_compaction *item, struct tsm_err 
     c->found_work = true;
     atomic_store(&c->at, c->alone ? item->shard : 0);
     int rc = c->node->grouped && !c->alone ? run_in_group(c, item, err)
-                                           : run(c, item, is_plain(c), 0, 0, &ignored, err);
+                                           : run(c, item, 0, 0, &ignored, err);
     atomic_store(&c->at, 0);
     /* The log takes nothing now, and has said why: the next round tries again. */
     bool later = rc == TSM_ECLOSING || rc == TSM_ENOLEADER || rc == TSM_EUNKNOWN || rc == TSM_EBUSY;

@@ -233,7 +233,7 @@ static void propose_runs(struct runner *r)
     struct tsm_buf body = {0};
     size_t len;
     tsm_last_runs_encode(&r->runs, true, &body);
-    if (body.len && atomic_load(&n->level) >= TSM_LEVEL_RUNS && confirm_lead(n, NULL) == TSM_OK) {
+    if (body.len && confirm_lead(n, NULL) == TSM_OK) {
         uint8_t *bytes = tsm_entry_body(TSM_ENTRY_RUNS, tsm_buf_view(&body), &len);
         if (tsm_node_propose(n, bytes, len, NULL) == TSM_OK)
             for (size_t i = 0; i < r->runs.n; i++)
@@ -311,7 +311,7 @@ static int64_t run_round(struct runner *r)
         .slack = n->continuous_interval + (n->continuous_interval < TSM_WEEK ? SLACK : 0),
         .run = run_statement,
         .stop = must_stop,
-        .take_created = atomic_load(&n->level) >= TSM_LEVEL_RUNS ? take_created : NULL,
+        .take_created = take_created,
         .behind = &behind,
     };
     const struct tsm_continuous_options opt = {

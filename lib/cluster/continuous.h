@@ -1,7 +1,7 @@
 /*
  * cluster/continuous.h: continuous queries in a data node.
  *
- * From level 3 on, their last runs are part of a group's state, beside meta.db: CREATE CONTINUOUS
+ * Their last runs are part of a group's state, beside meta.db: CREATE CONTINUOUS
  * QUERY adds one, and entries `runs` move them on. So a run changes neither meta.db nor the map.
  */
 #ifndef TSM_CLUSTER_CONTINUOUS_H

@@ -233,8 +233,9 @@ struct tsm_data_node {
     struct tsm_node_expiry expiry;
 };
 
-/* The level of the group, which may decide what its files are like. */
+/* Sets the level of the group, and gives the engine its rules. */
 void tsm_node_set_level(struct tsm_data_node *n, uint64_t level);
+struct tsm_log_rules tsm_node_rules(const struct tsm_data_node *n);
 
 /* A node without a log, for who reads one himself, and gives the snapshot and the entries to it. */
 struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt);
@@ -346,17 +347,14 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
 void tsm_waiter_init(struct tsm_waiter *w);
 void tsm_waiter_done(struct tsm_waiter *w, int code, const char *message);
 int tsm_waiter_wait(struct tsm_waiter *w, struct tsm_err *err); /* and releases it */
-/* Proposes an entry; its done() is called once, unless this fails. */
+bool tsm_node_is_below_floor(void *node); /* as is_starting() of struct tsm_service */
+/* Proposes an entry; its done() is called once, unless this fails. Below TSM_LEVEL_FLOOR all
+ * entries but a new level are refused with TSM_EBUSY. */
 int tsm_node_submit(struct tsm_own *own, struct tsm_err *err);
 /* Proposes an entry, whose bytes it frees, and waits until it has been applied. */
 int tsm_node_propose(struct tsm_data_node *n, uint8_t *bytes, size_t len, struct tsm_err *err);
 /* All members write their points to files, at the same entry. Without peers: this node does. */
 int tsm_node_flush(struct tsm_data_node *n, struct tsm_err *err);
-
-/* ---- changes.c ---- */
-
-int tsm_node_check_level(struct tsm_data_node *n, const struct tsm_write_id *id, bool by_map,
-                         struct tsm_err *err);
 
 /* ---- figures.c: as struct tsm_service wants them ---- */
 

@@ -3,29 +3,7 @@
 
 #include "base/time.h"
 #include "cluster/group.h"
-#include "cluster/stores.h"
 #include "base/banned.h"
-
-static int check_choice(struct tsm_data_node *n, enum tsm_dense choice, struct tsm_err *err)
-{
-    if (choice == TSM_DENSE_OFF) {
-        int rc = tsm_guard_is_needless(n->fs, n->dir, err);
-        return rc == TSM_OK ? rc : (err->code = TSM_EQUERY);
-    }
-    tsm_node_raise_level(n);
-    if (atomic_load(&n->level) < TSM_LEVEL_DENSE)
-        return tsm_err_set(err, TSM_EQUERY,
-                           "dense files need level %d: upgrade all members of the group, and have "
-                           "all of them running",
-                           TSM_LEVEL_DENSE);
-    if (choice == TSM_DENSE_NONE)
-        return TSM_OK;
-    int rc = tsm_stores_know_dense(n->stores, err);
-    if (rc != TSM_OK)
-        return rc;
-    rc = tsm_guard_set(n->fs, n->dir, err); /* the keeper lifts it if the proposal fails */
-    return rc == TSM_ELIMIT || rc == TSM_EEXISTS ? (err->code = TSM_EQUERY) : rc;
-}
 
 int tsm_node_choose_dense(struct tsm_data_node *n, enum tsm_dense choice, struct tsm_err *err)
 {
@@ -34,8 +12,9 @@ int tsm_node_choose_dense(struct tsm_data_node *n, enum tsm_dense choice, struct
     if (rc != TSM_OK || tsm_dense_after(now, choice) == now)
         return rc;
     const struct tsm_map_edit e = {.kind = TSM_MAP_DENSE, .state = choice};
-    rc = check_choice(n, choice, err);
-    return rc == TSM_OK ? tsm_node_propose_edit(n, &e, err) : rc;
+    if (choice == TSM_DENSE_OFF && tsm_guard_is_needless(n->fs, n->dir, err) != TSM_OK)
+        return err->code = TSM_EQUERY;
+    return tsm_node_propose_edit(n, &e, err);
 }
 
 static void follow_option(struct tsm_data_node *n, struct tsm_dense_keeping *k)

@@ -31,11 +31,6 @@ int tsm_node_watch(struct tsm_data_node *n, const struct tsm_edit_request *e, st
 {
     uint64_t id = tsm_write_id_sender();
     size_t len;
-    tsm_node_raise_level(n);
-    if (atomic_load(&n->level) < TSM_LEVEL_SPANS)
-        return tsm_err_set(err, TSM_EQUERY,
-                           "an edit needs level %d: upgrade all nodes to a release after 0.4.0",
-                           TSM_LEVEL_SPANS);
     uint8_t *bytes = tsm_watches_entry(tsm_node_watch_of(e), id, e->claim, e->to.database,
                                        e->measurements, e->nmeasurements, &len);
     int rc = tsm_node_propose(n, bytes, len, err);

@@ -54,7 +54,7 @@ static bool drop_shard(struct tsm_data_node *n, const struct tsm_database *db,
                            .shard_db = db->name,
                            .shard_rp = rp->name,
                            .shard_start = g->start,
-                           .expiry = atomic_load(&n->level) >= TSM_LEVEL_DROPS};
+                           .expiry = true};
     bool confirmed = confirm(n, db, rp, now, &err) == TSM_OK;
     if (confirmed && tsm_node_change(n, &c, &err) == TSM_OK)
         tsm_node_say(n,

@@ -2,7 +2,6 @@
 #include "cluster/flush_bounds.h"
 
 #include "base/num.h"
-#include "meta/level.h"
 #include "base/banned.h"
 
 enum {
@@ -15,13 +14,11 @@ enum {
     MOST_INTERVALS = 6,
 };
 
-uint64_t tsm_flush_log_bytes(uint64_t overhead, uint64_t level)
+uint64_t tsm_flush_log_bytes(uint64_t overhead)
 {
     uint64_t usual = tsm_min_u64(overhead * LOG_PER_OVERHEAD, (uint64_t)LOG_MB << 20);
     uint64_t longer = tsm_min_u64(overhead * LONG_LOG_PER_OVERHEAD, (uint64_t)LONG_LOG_MB << 20);
-    if (level < TSM_LEVEL_LIMITS)
-        return 0;
-    return level >= TSM_LEVEL_LONG_LOG && longer > usual ? longer : usual;
+    return tsm_max_u64(usual, longer);
 }
 
 unsigned tsm_flush_intervals(struct tsm_memtable_shape s)

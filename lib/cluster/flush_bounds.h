@@ -11,9 +11,9 @@
 #include "store/memory/memtable.h"
 
 /* Returns the raft log bytes allowed between flushes, given the bytes that a flush spends on all
- * its keys; 0 for a feature version below TSM_LEVEL_LIMITS. The caller applies a minimum. No option
- * affects the result, so that all members flush at the same entries. */
-uint64_t tsm_flush_log_bytes(uint64_t overhead, uint64_t level);
+ * its keys. The caller applies a minimum. No option affects the result, so that all members flush
+ * at the same entries. */
+uint64_t tsm_flush_log_bytes(uint64_t overhead);
 
 /* Returns how many flush intervals the memtable may wait, if the user has not set the interval. */
 unsigned tsm_flush_intervals(struct tsm_memtable_shape shape);

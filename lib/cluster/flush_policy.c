@@ -8,8 +8,7 @@
 static size_t worth_a_flush(const struct tsm_data_node *n, uint64_t overhead)
 {
     const struct tsm_flush_policy *p = &n->policy;
-    uint64_t level = n->grouped ? atomic_load(&n->level) : tsm_entry_level_known();
-    uint64_t bytes = tsm_flush_log_bytes(overhead, level);
+    uint64_t bytes = tsm_flush_log_bytes(overhead);
     return p->fixed || bytes < p->least ? p->least : bytes;
 }
 

@@ -9,6 +9,7 @@
 #include "base/group_id.h"
 #include "base/metric.h"
 #include "base/num.h"
+#include "base/release.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
@@ -67,6 +68,24 @@ uint64_t tsm_node_serves_from(void *node, bool leads)
     return (leads || atomic_load(&n->caught_up)) && !stuck ? sound_from(n) : UINT64_MAX;
 }
 
+/* The node has applied all that is committed, so its level is that of the group. A member that
+ * runs with an older release holds the group back, as a raised level would stop it for good. */
+static int reach_floor(struct tsm_data_node *n, struct tsm_err *err)
+{
+    struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
+    int64_t until = tsm_monotonic() + WAIT_MS * TSM_MSEC;
+    while (tsm_monotonic() < until && !tsm_node_is_closing(n)) {
+        size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
+        if (tsm_members_check_releases(members, count, err) != TSM_OK)
+            return TSM_EBUSY;
+        tsm_node_raise_level(n);
+        if (!tsm_node_is_below_floor(n))
+            return TSM_OK;
+        tsm_sleep(10 * TSM_MSEC, NULL);
+    }
+    return tsm_err_set(err, TSM_EBUSY, "the leader has not raised the group's level yet");
+}
+
 int tsm_node_enter(void *node, struct tsm_str seen, bool strong, struct tsm_err *err)
 {
     struct tsm_data_node *n = node;
@@ -89,6 +108,8 @@ int tsm_node_enter(void *node, struct tsm_str seen, bool strong, struct tsm_err 
         rc = tsm_raft_wait(n->raft, index, WAIT_MS, err);
     if (rc == TSM_OK) /* then entries come and go, but nothing changes any more */
         rc = tsm_node_failure(n, err);
+    if (rc == TSM_OK && tsm_node_is_below_floor(n))
+        rc = reach_floor(n, err);
     if (rc == TSM_OK)
         atomic_store(&n->caught_up, true);
     return rc;
@@ -229,15 +250,26 @@ bool tsm_node_clock_agrees(struct tsm_data_node *n, bool learners)
 
 /* ---- upgrades -------------------------------------------------------------------------------- */
 
-/* A member that is away may come back with the program that it had. */
-uint64_t tsm_members_level(const struct tsm_raft_group_member *members, size_t count)
+int tsm_members_check_releases(const struct tsm_raft_group_member *members, size_t count,
+                               struct tsm_err *err)
+{
+    for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++)
+        if (!tsm_member_is_silent(&members[i]) &&
+            tsm_release_check(members[i].address, members[i].report.version, err) != TSM_OK)
+            return tsm_err_wrap(err, TSM_EBUSY, "stop all members for this upgrade");
+    return TSM_OK;
+}
+
+/* A member that is away may come back with the program that it had. A group at level 1 is new, or
+ * so old that all members have been upgraded at once. */
+uint64_t tsm_members_level(struct tsm_data_node *n, const struct tsm_raft_group_member *members,
+                           size_t count)
 {
     uint64_t level = tsm_entry_level_known();
-    for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++) {
-        bool there = !tsm_member_is_silent(&members[i]);
-        if (!there || members[i].report.level < level)
-            level = there ? members[i].report.level : 0;
-    }
+    uint64_t away = atomic_load(&n->level) == 1 ? level : TSM_LEVEL_FLOOR;
+    for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++)
+        level = tsm_min_u64(level,
+                            tsm_member_is_silent(&members[i]) ? away : members[i].report.level);
     return level;
 }
 
@@ -248,13 +280,12 @@ void tsm_node_raise_level(struct tsm_data_node *n)
     if (tsm_entry_level_known() <= atomic_load(&n->level) || !tsm_node_leads(n))
         return;
     size_t count = n->grouped ? tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST) : 0;
-    uint64_t level = tsm_members_level(members, count);
+    uint64_t level = tsm_members_level(n, members, count);
     if (level <= atomic_load(&n->level))
         return;
     uint8_t *entry = tsm_entry_level(level, &len);
     if (tsm_node_propose(n, entry, len, NULL) == TSM_OK && count > 1)
-        tsm_node_say(n, "all members know level %" PRIu64 " now: the group goes on with that",
-                     level);
+        tsm_node_say(n, "the group goes on at level %" PRIu64, level);
 }
 
 /* ---- figures --------------------------------------------------------------------------------- */

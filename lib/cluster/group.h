@@ -30,8 +30,12 @@ void tsm_node_group_metrics(struct tsm_data_node *n, struct tsm_metric_sink *out
 /* As serves_from() of struct tsm_raft_machine. */
 uint64_t tsm_node_serves_from(void *node, bool leads);
 
-/* The highest feature version that all of them know; 0 while one is silent. */
-uint64_t tsm_members_level(const struct tsm_raft_group_member *members, size_t count);
+/* TSM_EBUSY: one of the members runs a release below the floor. */
+int tsm_members_check_releases(const struct tsm_raft_group_member *members, size_t count,
+                               struct tsm_err *err);
+/* The highest feature version to which the group of n may go now. */
+uint64_t tsm_members_level(struct tsm_data_node *n, const struct tsm_raft_group_member *members,
+                           size_t count);
 
 /* TSM_EBUSY: new points would use the reserve of other members. */
 int tsm_node_check_majority_room(struct tsm_data_node *n, struct tsm_err *err);

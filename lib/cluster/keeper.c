@@ -32,7 +32,7 @@ static void catch_up(struct tsm_data_node *n)
 {
     struct tsm_raft_status st;
     tsm_raft_status(n->raft, &st);
-    if (st.leader && !st.paused && !atomic_load(&n->caught_up))
+    if (st.leader && !st.paused && (!atomic_load(&n->caught_up) || tsm_node_is_below_floor(n)))
         (void)tsm_node_enter(n, TSM_STR(""), false, NULL);
 }
 
@@ -63,7 +63,8 @@ void *tsm_node_keeper_main(void *arg)
             tsm_node_flush(n, NULL);
         catch_up(n);
         tsm_node_watch_clock(n);
-        tsm_node_raise_level(n);
+        if (!n->grouped || atomic_load(&n->caught_up))
+            tsm_node_raise_level(n);
         tsm_node_keep_dense(n, &dense);
         tsm_node_sweep(n, &sweeping, now);
         tsm_raft_set_undone(n->raft, tsm_node_undone_since(n), find_failing(n, &stopped_at));

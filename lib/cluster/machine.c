@@ -44,9 +44,13 @@ void tsm_node_set_level(struct tsm_data_node *n, uint64_t level)
     atomic_store(&n->level, level);
     if (!n->engine)
         return;
-    tsm_engine_write_plain(n->engine, level < TSM_LEVEL_SERIES);
-    tsm_engine_allow_overlap(n->engine, level < TSM_LEVEL_LIMITS);
-    tsm_engine_keep_old_types(n->engine, level < TSM_LEVEL_TYPES);
+    tsm_engine_allow_overlap(n->engine, tsm_rules_at(level).old_catalog);
+    tsm_engine_keep_old_types(n->engine, tsm_rules_at(level).old_types);
+}
+
+struct tsm_log_rules tsm_node_rules(const struct tsm_data_node *n)
+{
+    return tsm_rules_at(atomic_load(&n->level));
 }
 
 struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt)

@@ -12,6 +12,11 @@ bool tsm_node_leads(struct tsm_data_node *n)
     return st.leads;
 }
 
+bool tsm_node_is_below_floor(void *node)
+{
+    return atomic_load(&((struct tsm_data_node *)node)->level) < TSM_LEVEL_FLOOR;
+}
+
 uint64_t tsm_node_group_id(struct tsm_data_node *n)
 {
     struct tsm_raft_status st;
@@ -73,6 +78,13 @@ static void on_failed(struct tsm_raft_proposal *p, int code, const char *message
 
 int tsm_node_submit(struct tsm_own *own, struct tsm_err *err)
 {
+    struct tsm_raft_entry e;
+    if (tsm_node_is_below_floor(own->node) &&
+        (tsm_entry_decode(own->proposal.bytes, own->proposal.len, &e, NULL) != TSM_OK ||
+         e.kind != TSM_ENTRY_LEVEL)) {
+        int rc = tsm_raft_health(own->node->raft, err);
+        return rc == TSM_OK ? tsm_err_set(err, TSM_EBUSY, "this node has just started") : rc;
+    }
     own->proposal.failed = on_failed;
     return tsm_raft_propose(own->node->raft, &own->proposal, err);
 }

@@ -11,7 +11,7 @@ enum { WAIT_MS = 30000 };
 static bool is_barrier(struct tsm_data_node *n, const struct tsm_change *c)
 {
     struct tsm_ast ast = {0};
-    bool is = atomic_load(&n->level) >= TSM_LEVEL_REPLAY &&
+    bool is = tsm_node_rules(n).exact_replay &&
               atomic_load(&tsm_node_last_in(n, c->database)->conflict) > atomic_load(&n->stored) &&
               tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
               tsm_statement_deletes(ast.statements) &&
@@ -37,13 +37,13 @@ int tsm_replay_guard(struct tsm_data_node *n, const struct tsm_change *c, struct
 {
     if (!c)
         return n->nowed ? tsm_raft_checkpoint_before(n->raft, WAIT_MS, err) : TSM_OK;
-    uint64_t level = atomic_load(&n->level);
-    bool barrier = level >= TSM_LEVEL_EXTENSIONS && is_barrier(n, c);
-    /* Members of 0.4.0 flush here, too. No replay depends on this snapshot. */
+    const struct tsm_log_rules rules = tsm_node_rules(n);
+    bool barrier = rules.extensions && is_barrier(n, c);
+    /* Members of 0.7.0 flush here, too. No replay depends on this snapshot. */
     bool first = n->grouped && !atomic_load(&n->stored);
     if ((!barrier && !first) || tsm_raft_checkpoint_before(n->raft, WAIT_MS, NULL) == TSM_OK)
         return TSM_OK;
-    if (!barrier || (level < TSM_LEVEL_REPLAY && !atomic_load(&n->open))) /* as its release did */
+    if (!barrier || (!rules.exact_replay && !atomic_load(&n->open))) /* as its release did */
         return TSM_OK;
     /* The applier goes on: the entry that ends the trouble may be the next. */
     TSM_GROW(n->owed, n->nowed + 1, n->capowed);

@@ -186,8 +186,7 @@ static bool propose_part(struct tsm_write *w, struct tsm_entry_encoder *e, size_
                                   .db = w->db,
                                   .rp = w->rp,
                                   .limited = w->limited};
-    own->proposal.bytes = tsm_entry_batch(e, w->level, &head, w->points, from, to,
-                                          &own->proposal.len);
+    own->proposal.bytes = tsm_entry_batch(e, &head, w->points, from, to, &own->proposal.len);
     atomic_fetch_add(&w->left, 1);
     size_t len = own->proposal.len;
     int rc = len <= ENTRY_MOST
@@ -332,18 +331,15 @@ static struct tsm_write *new_write(struct tsm_data_node *n, const struct tsm_wri
     struct tsm_account *account = tsm_account_enter(NULL);
     struct tsm_write *w = tsm_calloc(1, sizeof *w);
     w->node = n;
-    w->level = atomic_load(&n->level);
-    if (w->level >= TSM_LEVEL_MAP) { /* before, others would not know them */
-        w->id = to->id;
-        w->map = to->map;
-    }
+    w->id = to->id;
+    w->map = to->map;
     char *names = tsm_alloc(db.n + rp.n);
     memcpy(names, db.p, db.n);
     if (rp.n)
         memcpy(names + db.n, rp.p, rp.n);
     w->db = tsm_str(names, db.n);
     w->rp = tsm_str(names + db.n, rp.n);
-    if (w->level >= TSM_LEVEL_LIMITS && !to->ignore_limits)
+    if (!to->ignore_limits)
         w->limited = TSM_LIMITS_OF_POLICY;
     w->parsed = to->parsed;
     w->restores = to->ignore_limits == TSM_IGNORE_ALL;
@@ -361,9 +357,7 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     struct tsm_data_node *n = node;
     struct tsm_err err = {0};
     size_t bytes = memory_of(points, text->cap);
-    int rc = tsm_node_check_level(n, &to->id, to->map.known, &err);
-    if (rc == TSM_OK)
-        rc = tsm_files_admit_write(n->files, to->database, to->rp, points, &err);
+    int rc = tsm_files_admit_write(n->files, to->database, to->rp, points, &err);
     if (rc == TSM_OK)
         rc = admit(n, to->database, to->rp, points, bytes, to->has_room ? HAS_WAITED : IS_REFUSED,
                    &err);
@@ -381,8 +375,6 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     struct tsm_write *w = new_write(n, to, bytes);
     w->offered = points->n;
     w->owned = *points;
-    if (w->level < TSM_LEVEL_MAP)
-        tsm_points_settle(&w->owned, tsm_now());
     w->points = &w->owned;
     w->text = *text;
     w->done = done;
@@ -450,7 +442,7 @@ static int service_edit(void *node, const struct tsm_edit_request *e, struct tsm
                                  "tsm-edit --by makes " TSM_BEYOND_FUTURE " of the server")
                    : TSM_OK;
     to.id = (struct tsm_write_id){tsm_node_watch_of(e), e->number, e->number, true};
-    if (!to.id.sender || atomic_load(&n->level) < TSM_LEVEL_SPANS)
+    if (!to.id.sender)
         return tsm_err_set(err, TSM_EMOVED, TSM_DISTURBED);
     if (e->last > latest_time(n)) /* what is removed could not be written back */
         return tsm_err_set(err, TSM_EQUERY, TSM_BEYOND_FUTURE " of the server cannot be edited");
@@ -533,6 +525,7 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .accept = tsm_node_accept,
         .enter = opt->identity ? tsm_node_enter : NULL,
         .index = opt->identity ? tsm_node_index : NULL,
+        .is_starting = opt->identity ? tsm_node_is_below_floor : NULL,
         .leads = opt->identity ? service_leads : NULL,
         .in_cluster = opt->map,
         .wait_for_all = opt->identity ? tsm_node_wait_for_all : NULL,

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/parallel.h"
+#include "base/release.h"
 #include "base/time.h"
 #include "cluster/sharding/sharding.h"
 #include "pool/pool.h"
@@ -62,8 +63,6 @@ static int propose(struct tsm_stores *s, const char *url, uint64_t state, struct
 {
     struct tsm_buf bytes = {0};
     struct tsm_map_edit e = {.kind = TSM_MAP_STORE, .url = tsm_str_of(url), .state = state};
-    if (atomic_load(&s->node->level) < TSM_LEVEL_MAP)
-        return tsm_err_set(err, TSM_EBUSY, "not all members of the group know stores yet");
     tsm_map_edit_encode(&e, &bytes);
     struct tsm_change c = {.map = tsm_buf_view(&bytes), .now = tsm_now()};
     int rc = tsm_node_change(s->node, &c, err);
@@ -121,6 +120,10 @@ static int ask(void *ctx, size_t i, unsigned thread, void **slot, struct tsm_err
                            : tsm_store_client_new(&s->polling, store->url, &store->client, err);
     if (rc == TSM_OK)
         rc = tsm_store_status(store->client, &st, err);
+    /* It stays in use: if it counted as silent, it would be replaced, and lose its files. */
+    if (rc == TSM_OK && strcmp(st.version, store->last.version) != 0 &&
+        tsm_release_check(store->url, st.version, err) != TSM_OK)
+        tsm_node_say(s->node, "warning: the store %s", err->msg);
     pthread_mutex_lock(&s->mutex);
     store->answers = rc == TSM_OK;
     if (rc == TSM_OK) {
@@ -511,41 +514,6 @@ static int check_old_files(struct tsm_stores *s, struct tsm_store_client *c, con
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 
-static int too_old(const char *url, struct tsm_err *err)
-{
-    return tsm_err_set(err, TSM_EQUERY, "the store %s does not know dense files: upgrade it", url);
-}
-
-int tsm_stores_know_dense(struct tsm_stores *s, struct tsm_err *err)
-{
-    const struct tsm_meta *m;
-    if (!s)
-        return TSM_OK;
-    struct tsm_buf secrets = {0};
-    struct tsm_store_settings settings = s->settings;
-    int rc = tsm_engine_meta(s->node->engine, &m, err);
-    if (rc != TSM_OK)
-        return rc;
-    read_secrets(s, &secrets, &settings);
-    for (size_t i = 0; i < m->stores.n && rc == TSM_OK; i++) {
-        struct tsm_store_client *c = NULL;
-        struct tsm_store_status st;
-        if (m->stores.items[i].state == TSM_STORE_REPLACED)
-            continue;
-        char *url = tsm_strndup(m->stores.items[i].url.p, m->stores.items[i].url.n);
-        if (tsm_store_client_new(&settings, url, &c, err) != TSM_OK ||
-            tsm_store_status(c, &st, err) != TSM_OK)
-            rc = tsm_err_wrap(err, TSM_EQUERY, "cannot tell whether a store knows dense files");
-        else if (!st.dense)
-            rc = too_old(url, err);
-        tsm_store_client_free(c);
-        tsm_free(url);
-    }
-    tsm_buf_release(&secrets);
-    tsm_meta_unref(m);
-    return rc;
-}
-
 int tsm_stores_add(struct tsm_stores *s, const char *url, struct tsm_err *err)
 {
     struct tsm_store_client *c;
@@ -556,8 +524,8 @@ int tsm_stores_add(struct tsm_stores *s, const char *url, struct tsm_err *err)
     int rc = tsm_store_client_new(&settings, url, &c, err);
     if (rc == TSM_OK) {
         rc = tsm_store_status(c, &st, err);
-        if (rc == TSM_OK && !st.dense && tsm_engine_dense(s->node->engine))
-            rc = too_old(url, err);
+        if (rc == TSM_OK && tsm_release_check(url, st.version, err) != TSM_OK)
+            rc = err->code = TSM_EQUERY;
         if (rc == TSM_OK)
             rc = check_old_files(s, c, url, err);
         tsm_store_client_free(c);

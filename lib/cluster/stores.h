@@ -28,9 +28,6 @@ struct tsm_stores_figures {
 };
 struct tsm_stores_figures tsm_stores_figures(struct tsm_stores *s); /* NULL is allowed */
 
-/* TSM_EQUERY: a store in use is too old for dense files, or does not say. s may be NULL. */
-int tsm_stores_know_dense(struct tsm_stores *s, struct tsm_err *err);
-
 /* Puts a store into the list, or takes it out, which first gives its files to others if it answers.
  * TSM_EQUERY: this is refused. */
 int tsm_stores_add(struct tsm_stores *s, const char *url, struct tsm_err *err);

@@ -67,13 +67,11 @@ static int post(struct server *s, enum tsm_edit_step step, struct tsm_str rp, st
         {"canary", tsm_str(&canary, 1)},
         {"limits", TSM_STR("ignore")},
     };
-    const struct tsm_client_request r = {
-        .path = "/edit",
-        .parameters = p,
-        .nparameters = sizeof p / sizeof *p,
-        .body = body,
-        .timeout = body.n ? 0 : 5 * TSM_SEC,
-        .no_route = "an edit needs a release after 0.4.0 on the server"};
+    const struct tsm_client_request r = {.path = "/edit",
+                                         .parameters = p,
+                                         .nparameters = sizeof p / sizeof *p,
+                                         .body = body,
+                                         .timeout = body.n ? 0 : 5 * TSM_SEC};
     if (token)
         tsm_buf_reset(token);
     return tsm_client_call(s->client, &r, token, err);
@@ -154,7 +152,7 @@ static int remove_spans(void *ctx, const struct tsm_removal *r, struct tsm_err *
     return TSM_OK;
 }
 
-/* Release 0.5.0 lacks this step, and a dry run needs no WRITE. */
+/* A dry run needs no WRITE. */
 static int prepare(void *ctx, const struct tsm_edit_plan *plan, struct tsm_buf *warning,
                    struct tsm_err *err)
 {
@@ -166,13 +164,11 @@ static int prepare(void *ctx, const struct tsm_edit_plan *plan, struct tsm_buf *
     tsm_pack_number(&body, plan->dry_run);
     int rc = send_step(ctx, TSM_STEP_PREPARE, plan->rp, tsm_buf_view(&body), warning, err);
     tsm_buf_release(&body);
-    if (rc == TSM_OK ||
-        !(err->reason == TSM_REASON_NO_STEP || (rc == TSM_EACCESS && plan->dry_run)))
+    if (rc != TSM_EACCESS || !plan->dry_run)
         return rc;
     tsm_buf_reset(warning);
-    tsm_buf_printf(warning, "%s is not checked: that needs %s",
-                   plan->rp.n ? "the future limit" : "the placement in a cluster",
-                   rc == TSM_EACCESS ? "WRITE" : "a release after 0.5.0 on the server");
+    tsm_buf_printf(warning, "%s is not checked: that needs WRITE",
+                   plan->rp.n ? "the future limit" : "the placement in a cluster");
     return TSM_OK;
 }
 

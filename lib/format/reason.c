@@ -39,7 +39,6 @@ static const struct phrase {
     {TSM_REASON_NO_POLICY, false, "retention policy not found", ""},
     {TSM_REASON_TYPE_PENDING, false, TSM_TYPE_PENDING, ""},
     {TSM_REASON_SKIPPED, false, "left out: ", ""},
-    {TSM_REASON_NO_STEP, false, "step must be", ""},
     {TSM_REASON_GROUP_AWAY, true, "group ", " does not answer"},
     {TSM_REASON_GROUP_AWAY, true, "the first group does not answer", ""},
     {TSM_REASON_GROUP_AWAY, true, "this proxy cannot ask group ", ""},

@@ -55,7 +55,6 @@ struct tsm_writer {
     struct tsm_key_list_end all;
     struct tsm_buf key_digests;
     size_t group;           /* where the records of the last group of keys begin in index */
-    bool plain;             /* without list of keys and index of series */
     size_t series_len;      /* of the current key, with the separator; 0: it has none */
     uint64_t series_due;    /* bytes that the index of series may have */
     bool summarized;        /* a summary was given */
@@ -140,11 +139,6 @@ void tsm_writer_origins(struct tsm_writer *w, const struct tsm_origin *origins, 
         tsm_pack_be64(&w->origins, origins[i].digest);
     }
     tsm_pack_be64(&w->origins, XXH3_64bits(w->origins.data, w->origins.len));
-}
-
-void tsm_writer_plain(struct tsm_writer *w)
-{
-    w->plain = !w->dense;
 }
 
 /* The keys since the last group are complete. */
@@ -367,8 +361,7 @@ static uint64_t tail_size(const struct tsm_writer *w)
     uint64_t n = w->origins.len + tsm_spool_size(&w->index);
     if (w->summarized)
         n += section_size(tsm_spool_size(&w->summaries));
-    if (!w->plain)
-        n += section_size(tsm_key_list_size(w->all.nkeys)) + series;
+    n += section_size(tsm_key_list_size(w->all.nkeys)) + series;
     return n;
 }
 
@@ -386,8 +379,7 @@ bool tsm_writer_fits(const struct tsm_writer *w, struct tsm_str key, size_t len)
     if (w->nentries == TSM_MAX_ENTRIES && tsm_str_eq(current_key(w), key))
         return false;
     size_t more = KEY_OVERHEAD + key.n + TSM_ENTRY_SIZE + (w->summarized ? TSM_SUMMARY_RECORD : 0);
-    if (!w->plain)
-        more += TSM_KEY_PLACE + TSM_KEY_DIGEST + key.n;
+    more += TSM_KEY_PLACE + TSM_KEY_DIGEST + key.n;
     /* A backup makes one TSM file of a dense one, whose index must not be too large. */
     if (w->dense && w->tsm_index + more > MAX_INDEX_SIZE)
         return false;
@@ -478,8 +470,6 @@ static int write_section(struct tsm_writer *w, const char *name, struct tsm_spoo
 static int write_tsm_sections(struct tsm_writer *w, struct tsm_err *err)
 {
     int rc = w->summarized ? write_section(w, TSM_SUMMARY_SECTION, &w->summaries, err) : TSM_OK;
-    if (w->plain)
-        return rc;
     end_group(w);
     if (rc == TSM_OK)
         rc = make_series(w, err);
@@ -501,8 +491,6 @@ static int write_dense_sections(struct tsm_writer *w, struct tsm_err *err)
 static int write_sections(struct tsm_writer *w, struct tsm_err *err)
 {
     int rc = w->dense ? write_dense_sections(w, err) : write_tsm_sections(w, err);
-    if (w->plain)
-        return rc;
     uint64_t size = w->file.size + section_size(tsm_spool_size(&w->series)) + w->origins.len +
                     TSM_SEAL_SIZE + tsm_spool_size(&w->index) + TSM_FOOTER_SIZE;
     return rc == TSM_OK && size <= w->max_size

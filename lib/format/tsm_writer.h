@@ -31,9 +31,6 @@ int tsm_writer_copy(struct tsm_writer *w, struct tsm_str key, enum tsm_type type
                     int64_t tmax, const uint8_t *crc_and_block, size_t len, struct tsm_err *err);
 /* The summary of the block that was appended last. A block may be without one. */
 void tsm_writer_summary(struct tsm_writer *w, const struct tsm_summary *s);
-/* Leaves out the list of keys and the index of series, as older programs do. Not in a dense
- * file. */
-void tsm_writer_plain(struct tsm_writer *w);
 /* What waits for its place behind the blocks may use so many bytes of memory. The rest goes to
  * temporary files beside the path. SIZE_MAX, the default: all of it stays in memory. */
 void tsm_writer_limit_memory(struct tsm_writer *w, size_t bytes);

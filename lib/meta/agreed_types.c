@@ -191,7 +191,7 @@ struct tsm_str tsm_type_spans_agree(struct tsm_type_spans *shards, struct tsm_ar
 bool tsm_types_are_mapped(const struct tsm_group_map *map, const struct tsm_placement *p)
 {
     for (size_t i = 0; i < map->ngroups; i++)
-        if (map->groups[i].level < TSM_LEVEL_TYPES &&
+        if (!tsm_rules_at(map->groups[i].level).maps_types &&
             (!p->typed || tsm_placement_has(p, map->groups[i].number)))
             return false;
     return true;

@@ -143,7 +143,7 @@ int tsm_move_drain(const struct tsm_move_options *opt, uint64_t group, struct ts
     bool first = false;
     for (bool moved = true; moved && rc == TSM_OK;) {
         struct tsm_meta m;
-        rc = tsm_move_get_map(opt, &m, err);
+        rc = opt->get_map(opt->ctx, &m, err);
         if (rc != TSM_OK)
             return rc;
         const struct tsm_group_entry *g = tsm_group_find(&m.map, group);

@@ -28,8 +28,6 @@ struct tsm_move_options {
     void (*progress)(const void *ctx, const struct tsm_move_progress *p);
 };
 
-/* Reads the map once all groups can take part in a move. The caller releases it after TSM_OK. */
-int tsm_move_get_map(const struct tsm_move_options *opt, struct tsm_meta *m, struct tsm_err *err);
 /* db and p belong to meta. No error loses anything. TSM_EBUSY: the same call goes on later.
  * TSM_ENOTFOUND: the database was dropped. */
 int tsm_move_run(const struct tsm_move_options *opt, const struct tsm_meta *meta,

@@ -7,32 +7,6 @@
 #include "query/change/change.h"
 #include "base/banned.h"
 
-/* Every group keeps the map, and an older member would leave the move out of it. */
-static int check_levels(const struct tsm_group_map *map, struct tsm_err *err)
-{
-    for (size_t i = 0; i < map->ngroups; i++)
-        if (map->groups[i].nmembers && map->groups[i].level < TSM_LEVEL_CLUSTER)
-            return tsm_err_set(err, TSM_EQUERY,
-                               "group %" PRIu64 ": a move needs level %d: upgrade all nodes to a "
-                               "release after 0.3.0 first",
-                               map->groups[i].number, TSM_LEVEL_CLUSTER);
-    return TSM_OK;
-}
-
-/* A group reports its level some seconds after it has begun, or was upgraded. */
-int tsm_move_get_map(const struct tsm_move_options *opt, struct tsm_meta *m, struct tsm_err *err)
-{
-    struct tsm_backoff b = {TSM_SEC / 10, TSM_SEC, .until = tsm_monotonic() + opt->patience};
-    for (;;) {
-        int rc = opt->get_map(opt->ctx, m, err);
-        if (rc != TSM_OK || check_levels(&m->map, err) == TSM_OK)
-            return rc;
-        tsm_meta_release(m);
-        if (!tsm_backoff_wait(&b, 0))
-            return TSM_EQUERY;
-    }
-}
-
 int tsm_move_look(struct tsm_move *m, struct tsm_err *err)
 {
     struct tsm_meta meta;

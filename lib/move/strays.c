@@ -27,8 +27,7 @@ static int ask_list(const struct tsm_strays *s, struct tsm_buf *list, struct tsm
     const struct tsm_client_request r = {.path = "/cluster/strays",
                                          .parameters = parameters,
                                          .nparameters = 2,
-                                         .timeout = SEARCH_TIMEOUT,
-                                         .no_route = "it needs a release after 0.3.0"};
+                                         .timeout = SEARCH_TIMEOUT};
     return tsm_target_call(s->holder, &r, list, err);
 }
 

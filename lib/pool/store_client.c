@@ -404,7 +404,9 @@ int tsm_store_status(struct tsm_store_client *c, struct tsm_store_status *st, st
     if (rc == TSM_OK) {
         json_t *o = json_loadb((const char *)r.text.data, r.text.len, 0, NULL);
         *st = (struct tsm_store_status){member(o, "free"), member(o, "total"), member(o, "checked"),
-                                        member(o, "damaged"), member(o, "dense") != 0};
+                                        member(o, "damaged"), ""};
+        const char *version = json_string_value(json_object_get(o, "version"));
+        snprintf(st->version, sizeof st->version, "%s", version ? version : "");
         if (!st->total)
             rc = tsm_err_set(err, TSM_EBUSY, "%s: is no store", c->url);
         json_decref(o);

@@ -85,7 +85,7 @@ int tsm_store_list(struct tsm_store_client *c, const char *prefix, tsm_store_eac
 
 struct tsm_store_status {
     uint64_t free, total, checked, damaged; /* the first two in bytes, the others in objects */
-    bool dense;                             /* it can answer questions about dense files */
+    char version[32];                       /* of its program */
 };
 int tsm_store_status(struct tsm_store_client *c, struct tsm_store_status *st, struct tsm_err *err);
 

@@ -59,13 +59,11 @@ static int send_to(const struct step *s, uint64_t group, struct tsm_str body, st
         {"limits", tsm_str_of(e->to.ignore_limits ? "ignore" : "")},
         {"map", tsm_str_of(map)},
     };
-    const struct tsm_client_request r = {
-        .path = "/edit",
-        .parameters = p,
-        .nparameters = sizeof p / sizeof *p,
-        .body = body,
-        .repeatable = true,
-        .no_route = "an edit needs a release after 0.4.0 on all nodes"};
+    const struct tsm_client_request r = {.path = "/edit",
+                                         .parameters = p,
+                                         .nparameters = sizeof p / sizeof *p,
+                                         .body = body,
+                                         .repeatable = true};
     int rc = tsm_target_call(lane->target, &r, token, err);
     return rc == TSM_OK || !group ? rc : tsm_err_wrap(err, rc, "group %" PRIu64, group);
 }

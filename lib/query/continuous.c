@@ -495,7 +495,7 @@ static void take_turn(struct running *r, size_t i)
 static int run_all(struct running *r, struct tsm_err *err)
 {
     struct tsm_str only = r->opt->query->database;
-    bool resumes = r->opt->daemon && r->opt->daemon->take_created;
+    bool resumes = r->opt->daemon != NULL;
     tsm_continuous_list_read(r->meta, &r->list);
     r->turns = tsm_calloc(r->list.n + 1, sizeof *r->turns);
     for (size_t i = 0; i < r->list.n; i++) {

@@ -45,7 +45,7 @@ struct tsm_continuous_daemon {
                struct tsm_sink *sink, struct tsm_err *err);
     bool (*stop)(void *ctx); /* called before each run; true: stop */
     /* Adds the runs of queries that have just been created. Any other query without one resumes
-     * after its newest result. NULL: runs are not recorded, and it starts now. */
+     * after its newest result. */
     void (*take_created)(void *ctx, struct tsm_last_runs *runs);
     bool *behind; /* is set when runs are left for the next call */
 };

@@ -3,7 +3,7 @@
  *
  * What proves that nothing is missing: closed segments say in their names which entries they have,
  * and follow each other; the first one begins at the snapshot or before it; open ones have no
- * indexes, but the mark says what was committed last, and the digest of all entries up to there.
+ * indexes, and only the last one may end in the middle of a batch.
  */
 #include "raft/legacy.h"
 
@@ -52,10 +52,6 @@ struct reading {
     struct tsm_err *err;
     struct snapshot newest;
     bool has_metadata;
-    struct tsm_legacy_mark mark; /* as it was found; last 0: there is none */
-    uint64_t digest;             /* up to the entry that was read last */
-    bool known;                  /* the digest: reading has come to the mark's base */
-    bool proven, differs;        /* what was read up to the mark is what it stands for, or is not */
 };
 
 /* Damage: to be reported, or the end. */
@@ -245,31 +241,14 @@ static int check_snapshot(struct reading *r)
 
 /* ---- segments ---- */
 
-/* The entries of a batch that was just read. */
-static void count_entries(struct reading *r, struct tsm_legacy_segment *s)
-{
-    struct tsm_legacy_segment_entry e;
-    while (tsm_legacy_segment_entry(s, &e)) {
-        uint64_t index = ++r->f->end;
-        if (index == r->mark.base + 1) {
-            r->digest = r->mark.base_digest;
-            r->known = true;
-        }
-        if (e.command)
-            r->digest = tsm_legacy_mark_digest(r->digest, index, e.p, e.len);
-        if (index == r->mark.last && r->known) {
-            r->proven = r->digest == r->mark.last_digest;
-            r->differs = !r->proven;
-        }
-    }
-}
-
 /* Batches up to the first one that does not check. */
 static void read_batches(struct reading *r, struct tsm_legacy_part *p)
 {
+    struct tsm_legacy_segment_entry e;
     p->begin = r->f->end + 1;
     while (tsm_legacy_segment_next(&p->s))
-        count_entries(r, &p->s);
+        while (tsm_legacy_segment_entry(&p->s, &e))
+            r->f->end++;
     p->sound = p->s.at;
 }
 
@@ -340,9 +319,6 @@ static int check_gap(struct reading *r, uint64_t last)
     if (last < next)
         return TSM_OK;
     r->f->end = last;
-    if (next == r->f->begin + 1 && r->mark.base >= last && r->mark.base > r->f->begin)
-        return damaged(r, "%s/snapshot-1-%" PRIu64 "-*: missing, or one of its two files",
-                       r->f->dir, r->mark.base);
     r->f->lossy = true;
     return damaged(r, "%s/%016" PRIu64 "-%016" PRIu64 ": missing", r->f->dir, next, last);
 }
@@ -376,70 +352,12 @@ static int check_segments(struct reading *r)
         if (rc == TSM_OK)
             rc = check_closed(r, &f->parts[i]);
     }
-    uint64_t least = closed && f->begin > r->mark.opened ? f->begin : r->mark.opened;
     if (rc == TSM_OK)
-        rc = check_gap(r, least ? least : 1);
+        rc = check_gap(r, closed && f->begin ? f->begin : 1);
     for (size_t i = closed; i < used && rc == TSM_OK; i++)
         if (!is_blank(&f->parts[i]))
             rc = check_open(r, &f->parts[i], i + 1 == used);
     return rc;
-}
-
-/* ---- the mark ---- */
-
-/* The counter of the segment that the last entries went to: each one that is full is closed, and
- * the next one gets its turn. */
-static uint64_t last_counter(const struct reading *r)
-{
-    uint64_t n = 1;
-    for (size_t i = 0; i < r->f->nparts; i++)
-        n += !r->f->parts[i].open && r->f->parts[i].first > r->mark.opened;
-    return n;
-}
-
-/* All are sound, but the mark stands for other entries. */
-static int damaged_somewhere(struct reading *r)
-{
-    struct tsm_buf names = {0};
-    for (size_t i = 0; i < r->f->nparts; i++)
-        if (r->f->parts[i].sound)
-            tsm_buf_printf(&names, "%s, ", r->f->parts[i].path);
-    int rc = damaged(
-        r, "%s%s/committed: these do not belong together: one is of another log, or one is missing",
-        tsm_buf_cstr(&names), r->f->dir);
-    tsm_buf_release(&names);
-    return rc;
-}
-
-static int check_end(struct reading *r)
-{
-    struct tsm_legacy_log *f = r->f;
-    struct tsm_legacy_mark *m = &r->mark;
-    if (f->end < f->begin)
-        f->end = f->begin;
-    if (r->proven || (m->last && m->last <= f->begin)) {
-        f->lossy = false; /* whatever is damaged had nothing that was acknowledged */
-        return TSM_OK;
-    }
-    if (f->lossy || (m->last <= f->end && !r->differs))
-        return TSM_OK;
-    f->lossy = true;
-    if (r->differs)
-        return damaged_somewhere(r);
-    return damaged(r,
-                   "%s/open-%" PRIu64
-                   ": cut, or missing, or a segment before it is: the log has %" PRIu64
-                   " entries less than were committed",
-                   f->dir, last_counter(r), m->last - f->end);
-}
-
-static int load_mark(struct reading *r)
-{
-    struct tsm_err err = {0};
-    int rc = tsm_legacy_mark_load(r->f->fs, r->f->dir, &r->mark, &err);
-    if (rc != TSM_OK)
-        r->mark = (struct tsm_legacy_mark){0};
-    return rc == TSM_ENOTFOUND ? TSM_OK : pass(r, rc, &err);
 }
 
 /* ---- all ---- */
@@ -454,8 +372,6 @@ int tsm_legacy_log_open(const struct tsm_raft_log_options *opt, struct tsm_legac
     int rc = list_files(&r);
     f->snapshot_path = r.newest.path;
     if (rc == TSM_OK)
-        rc = load_mark(&r);
-    if (rc == TSM_OK)
         rc = check_metadata(&r, "metadata1");
     if (rc == TSM_OK)
         rc = check_metadata(&r, "metadata2");
@@ -465,8 +381,8 @@ int tsm_legacy_log_open(const struct tsm_raft_log_options *opt, struct tsm_legac
         rc = check_snapshot(&r);
     if (rc == TSM_OK)
         rc = check_segments(&r);
-    if (rc == TSM_OK)
-        rc = check_end(&r);
+    if (f->end < f->begin)
+        f->end = f->begin;
     tsm_free(r.newest.meta);
     if (rc != TSM_OK)
         tsm_legacy_log_close(f);

@@ -8,14 +8,12 @@
  *   FIRST-LAST                     a closed segment with these entries (raft/legacy_segment.h)
  *   open-N                         a segment that was written to, or was made ahead
  *   metadata1, metadata2           term and vote
- *   committed                      raft/legacy_mark.h
  *
  * What a kill left is sound: a batch that was cut at the very end, files that were not finished.
  */
 #ifndef TSM_RAFT_LEGACY_H
 #define TSM_RAFT_LEGACY_H
 
-#include "raft/legacy_mark.h"
 #include "raft/legacy_segment.h"
 #include "raft/log.h"
 

@@ -20,8 +20,8 @@ static bool is_legacy_name(const char *name)
 {
     uint64_t a, b;
     return strcmp(name, "metadata1") == 0 || strcmp(name, "metadata2") == 0 ||
-           strcmp(name, "committed") == 0 || strncmp(name, "snapshot-", 9) == 0 ||
-           strncmp(name, "open-", 5) == 0 || sscanf(name, "%16" SCNu64 "-%16" SCNu64, &a, &b) == 2;
+           strncmp(name, "snapshot-", 9) == 0 || strncmp(name, "open-", 5) == 0 ||
+           sscanf(name, "%16" SCNu64 "-%16" SCNu64, &a, &b) == 2;
 }
 
 /* Of dir; remove: they go. */

@@ -39,7 +39,7 @@ enum {
 /* Somebody wants the leader to change a member: core.timeout_now has its id as last_log_index, the
  * enum tsm_raft_role as last_log_term; the body is its address. */
 #define TSM_RAFT_ASK ((enum raft_message_type)103)
-/* Who is there? The body is a tsm_raft_hello. Releases up to 0.3.0 pass over it. */
+/* Who is there? The body is a tsm_raft_hello. */
 #define TSM_RAFT_HELLO ((enum raft_message_type)104)
 /* A question for the receiver's term, and its answer (raft/node_read.c). Both have the number of
  * the poll in prev_log_index of core.append_entries. A leader answers with leader_commit, and with

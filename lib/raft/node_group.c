@@ -280,7 +280,7 @@ static void keep_report(struct tsm_raft_node *n, struct tsm_raft_known *from,
     if (from->member.id != n->status.leader)
         return;
     for (struct tsm_raft_known *k = n->known; k < n->known + n->nknown; k++) {
-        k->member.ack = (struct tsm_raft_ack){0}; /* a leader of release 0.5.0 tells none */
+        k->member.ack = (struct tsm_raft_ack){0};
         for (size_t i = 0; i < r->nacks; i++)
             if (r->acks[i].id == k->member.id)
                 k->member.ack = r->acks[i];

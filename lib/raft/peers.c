@@ -531,17 +531,16 @@ static bool read_piece(struct target *t, unsigned ms, struct tsm_buf *out, size_
     return *n <= PIECE_MOST && tsm_link_read(t->line, tsm_buf_room(out, *n + 1), *n ? *n : 1);
 }
 
-/* Returns false if another node than the member has taken the call. Releases up to 0.5.0 do not
- * tell their ids. */
+/* Returns false if another node than the member has taken the call. */
 static bool reaches_member(struct target *t, struct tsm_buf *piece)
 {
     struct tsm_raft_peers *p = t->peers;
     size_t n;
     if (!send_question(t->line, WHO) || !read_piece(t, ANSWER_MS, piece, &n))
         return false;
-    return n == 0 || (n >= 16 && tsm_get_be64(piece->data) == p->self(p->ctx).group &&
-                      p->is_at(p->ctx, tsm_get_be64(piece->data + 8), t->address) &&
-                      read_piece(t, ANSWER_MS, piece, &n) && n == 0);
+    return n >= 16 && tsm_get_be64(piece->data) == p->self(p->ctx).group &&
+           p->is_at(p->ctx, tsm_get_be64(piece->data + 8), t->address) &&
+           read_piece(t, ANSWER_MS, piece, &n) && n == 0;
 }
 
 static bool call(struct target *t, struct tsm_buf *piece)

@@ -103,7 +103,7 @@ int tsm_ship_ask_group(struct tsm_ship *s, struct tsm_err *err)
         size_t n = strcspn(text, " ");
         snprintf(s->group, sizeof s->group, "%.*s", (int)n, text);
         s->alone = strcmp(text + n, " 1") == 0;
-    } else if (rc == TSM_OK && c.head.code != TSM_OK && c.head.reason != TSM_REASON_NO_ROUTE) {
+    } else if (rc == TSM_OK && c.head.code != TSM_OK) {
         rc = refused(s->data, &c, err);
     }
     tsm_buf_release(&c.answer);
@@ -121,13 +121,11 @@ int tsm_ship_ask_readers(struct tsm_ship *s, const struct tsm_backup_file *f, bo
     int rc = ask(s->data, &c, err);
     if (rc == TSM_OK && c.head.code == TSM_EMOVED)
         rc = tsm_err_set(err, TSM_EACCESS, "%s", tsm_buf_cstr(&c.answer));
-    else if (rc == TSM_OK && c.head.code != TSM_OK && c.head.reason != TSM_REASON_NO_ROUTE)
+    else if (rc == TSM_OK && c.head.code != TSM_OK)
         rc = refused(s->data, &c, err);
-    else if (rc == TSM_OK && first && (c.head.reason == TSM_REASON_NO_ROUTE || c.answer.len))
-        tsm_ship_say(s, TSM_SHIP_PROBLEM,
-                     "not known to read the pool, as it is down or of an older version:%s",
-                     c.head.reason == TSM_REASON_NO_ROUTE ? " the daemon"
-                                                          : tsm_buf_cstr(&c.answer));
+    else if (rc == TSM_OK && first && c.answer.len)
+        tsm_ship_say(s, TSM_SHIP_PROBLEM, "not known to read the pool, as it is down:%s",
+                     tsm_buf_cstr(&c.answer));
     tsm_buf_release(&c.answer);
     return rc;
 }

@@ -19,9 +19,7 @@ bool tsm_suspect_shard(struct tsm_suspect *s, uint64_t shard)
     if (s->unreachable)
         return false;
     struct tsm_client_request r = {
-        .path = tsm_arena_printf(&a, "/cluster/scrub?shard=%" PRIu64, shard),
-        .no_route = "it needs a release after 0.5.0",
-        .response = &head};
+        .path = tsm_arena_printf(&a, "/cluster/scrub?shard=%" PRIu64, shard), .response = &head};
     int rc = s->member ? s->call(s->member, &r, &answer, &err)
                        : tsm_daemon_find(s->dir, &lives, &url, &err);
     struct tsm_client_options opt = {.url = tsm_buf_cstr(&url), .stop = s->stop};

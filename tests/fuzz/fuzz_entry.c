@@ -18,7 +18,7 @@ static void encode_again(const struct tsm_raft_entry *entry, const struct tsm_po
     for (size_t i = 0; i < points->n; i++)
         if (!tsm_entry_can_hold(points, &points->points[i], &why))
             abort();
-    uint8_t *p = tsm_entry_batch(e, 2, entry, points, 0, points->n, &len);
+    uint8_t *p = tsm_entry_batch(e, entry, points, 0, points->n, &len);
     if (tsm_entry_decode(p, len, &again, NULL) != TSM_OK || again.now != entry->now ||
         again.unit != entry->unit || again.id.sender != entry->id.sender ||
         again.id.number != entry->id.number || !tsm_str_eq(again.db, entry->db) ||

@@ -41,10 +41,15 @@ free_ports() {
     python3 -S "$root/tests/lib/testbed.py" "$@"
 }
 
-# need_release VERSION|last|before-last: sets `old` to the folder with that release's programs.
-need_release() {
-    old=$BUILD/torture/$1
+# need_last_release: sets `old` to the folder with the programs of the last release.
+need_last_release() {
+    old=$BUILD/torture/last
     [ -x "$old/tsm-raftd" ] || skip "needs make releases, and the git history"
+}
+
+# unpack_stored NAME: what the release in the name has stored, from tests/tools/stored.
+unpack_stored() {
+    tar -xf "$root/tests/tools/stored/$1.tar.xz" --no-same-owner
 }
 
 give_up() {

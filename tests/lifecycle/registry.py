@@ -40,7 +40,6 @@ class Operation:
     needs: tuple
     sites: tuple = tuple(SITES)
     pools: tuple = tuple(POOLS)
-    modern: bool = False  # needs options that release 0.3.0 lacks
     early: bool = False  # the last release does it right, so it may come before the upgrade
     cluster: bool = False  # it also runs on clusters
     disks: bool = False  # it is drawn only with --disks
@@ -63,7 +62,7 @@ class Operation:
         return scene.site in self.sites and scene.pool in self.pools
 
     def allowed(self, world):
-        if not self.fits(world.scene) or (self.modern and not world.modern):
+        if not self.fits(world.scene):
             return False
         return self.early if world.outdated else self.name != "upgrade"
 

@@ -24,7 +24,7 @@ from pools import POOLS
 from registry import OPERATIONS, REPLICATED, Scene
 from remote_pools import REMOTE_POOLS
 from sites import SITES
-from world import Setup, knows_grace
+from world import Setup
 
 BUILD = Path(os.environ.get("BUILD", Path(__file__).parents[2] / "build")).resolve()
 SCRIPTS = Path(os.path.relpath(Path(__file__).parent / "scripts"))
@@ -172,8 +172,7 @@ def explore(args, setup, tap):
     if not scenes:
         sys.exit("no scene fits these options; an operation of clusters needs --clusters")
     random.Random(args.seed).shuffle(scenes)
-    usable = [op for op in OPERATIONS.values() if knows_grace(setup.programs) or not op.modern]
-    usable = [op for op in usable if any(map(op.fits, scenes))]
+    usable = [op for op in OPERATIONS.values() if any(map(op.fits, scenes))]
     usable = [op for op in usable if op.disks <= args.disks and op.networks <= args.networks]
     reasons = pairs.classify([op for op in usable if op.name not in args.without], scenes)
     if args.disks or args.networks:

@@ -1,14 +1,10 @@
 """A cluster of the last release is upgraded server by server under load, with unchanged options.
 
-It has authentication. Nodes of release 0.3.0 trust only the system's authorities, so --tls puts
-the test's CA in their place, in a private mount namespace. Prints TAP.
+It has authentication, and with --tls also TLS. Prints TAP.
 """
 
 import argparse
-import ctypes
-import os
 import random
-import shutil
 import sys
 import threading
 import traceback
@@ -25,7 +21,6 @@ from registry import Scene
 from run import BUILD, Tap
 from world import Setup, World
 
-AUTHORITIES, TRUST = "/etc/ssl/certs", ("--ca-file", "ca.pem")
 HOSTS = 50  # rows in a request, for each measurement
 PLACES = {"load1": ["1"], "load2": ["2"], "load3": ["--by", "host"]}
 ORDERS = {
@@ -59,11 +54,6 @@ class OldCluster(Cluster):
     def secure(self):
         if self.with_tls:
             super().secure()
-            self.options = [word for word in self.options if word not in TRUST]
-            shutil.copy(self.machine.root / "ca.pem", f"{AUTHORITIES}/ca-certificates.crt")
-
-    def command(self, *arguments, at=None):
-        return [word for word in super().command(*arguments, at=at) if word not in TRUST]
 
     def membership(self, node):
         founder = node.group.nodes[0]
@@ -177,18 +167,6 @@ def upgrade(setup, machine, order, seed):
     return sum(client.requests for client in clients.values()) * HOSTS * len(PLACES)
 
 
-def hide_authorities():
-    """Gives this process and its children an empty folder of authorities. Needs root."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    new_mounts, all_private = 0x20000, 0x44000  # CLONE_NEWNS, MS_REC | MS_PRIVATE
-    if (
-        libc.unshare(new_mounts)
-        or libc.mount(None, b"/", None, ctypes.c_ulong(all_private), None)
-        or libc.mount(b"none", AUTHORITIES.encode(), b"tmpfs", ctypes.c_ulong(0), None)
-    ):
-        sys.exit(f"--tls needs a mount namespace: {os.strerror(ctypes.get_errno())}")
-
-
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("programs", type=Path, nargs="?", default=BUILD)
@@ -197,9 +175,7 @@ def main():
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--tls", action="store_true")
     args, tap = parser.parse_args(), Tap()
-    if args.tls:
-        hide_authorities()
-        OldCluster.with_tls = True
+    OldCluster.with_tls = args.tls
     setup = Setup(args.programs.resolve(), args.last.resolve(), None, None)
     for name in args.order or ORDERS:
         if not args.last.is_dir():

@@ -21,17 +21,6 @@ Setup = namedtuple(
 )
 
 
-@functools.cache
-def knows_grace(programs):
-    """False for release 0.3.0, which also lacks --references, and backups without a daemon."""
-    return b"--grace" in subprocess.check_output([programs / "tsm-ship", "--help"])
-
-
-@functools.cache
-def knows_election_timeout(programs):
-    return b"--election-timeout" in subprocess.check_output([programs / "tsm-raftd", "--help"])
-
-
 class World:
     def __init__(self, setup, scene, machine):
         self.setup, self.scene, self.machine = setup, scene, machine
@@ -61,10 +50,6 @@ class World:
         self.open_site(machine.path("site"))
 
     @property
-    def modern(self):
-        return knows_grace(self.machine.programs)
-
-    @property
     def up_to_date(self):
         """No program of the last release answers."""
         return self.machine.programs != self.setup.last and getattr(self.site, "upgraded", True)
@@ -76,14 +61,9 @@ class World:
 
     def steady_leader(self):
         """Tools run on the directory of a group's leader, so a pause must not cost it the lead."""
-        if self.scene.site == "group" and knows_election_timeout(self.machine.programs):
+        if self.scene.site == "group":
             for node in self.site.nodes:
                 node.options += ["--election-timeout", "3s"]
-
-    def wait_for_inventory(self):
-        """The last release can be put under test, too, to see which faults the runs find."""
-        if self.setup.programs != self.setup.last:
-            self.site.wait_for_level(5)
 
     def new_pool(self, kind=None):
         kinds = POOLS | REMOTE_POOLS if self.setup.source_address else POOLS
@@ -155,4 +135,4 @@ class World:
     def no_grace(self):
         """Returns the options of an upload run that frees all that waits."""
         self.waiting = [waiting for waiting in self.waiting if waiting.pool is not self.pool]
-        return ["--grace", "0"] if self.modern else []
+        return ["--grace", "0"]

@@ -92,14 +92,6 @@ foresees() {
     grep 'route="/cluster/change".*statement="ALTER' log0
 }
 
-@test "the dry run changes nothing on release 0.5.0" {
-    need_release 0.5.0
-    PATH=$old:$PATH start_node 0
-    must 0 'CREATE DATABASE x'
-    put 204 0 '' "${POINTS[@]}"
-    foresees -H "$(url 0)"
-}
-
 @test "the dry run changes nothing on influxd" {
     load influxd
     http=${ports[0]} port=${ports[1]}

@@ -300,39 +300,14 @@ all_kinds() {
     tsm-inspect verify pool
 }
 
-@test "directories, pools and backups of release 0.3.0 open whole" {
-    need_release 0.3.0
-    weeks 0 2 m plant
-    points data >all
-    find data -name '*.tsm' -exec touch -d '3 days ago' {} +
-    "$old/tsm-ship" --to "file://$PWD/pool" -d data --evict
-    "$old/tsm-ship" --to "file://$PWD/pool" -d data --backup a
-    programs=$old serve
-    "$old/tsm-cluster" -d data backup saved
-    tsm-cluster -d data backup beside-old-daemon
-    stop_daemon
-    run -0 tsm-inspect verify saved pool
-    [[ $output == *"nothing pins them"* ]]
-    tsm-cluster restore saved one
-    folder --restore a -d two
-    folder --restore finished -d three
-    for directory in data one two three beside-old-daemon; do has_all $directory; done
-
-    # Its manifest has no checksum.
+@test "a wrong name in a manifest of release 0.3.0, which has no checksum, is found" {
+    tar -xf "$root/tests/interop/releases/0.3.0.tar.xz" --no-same-owner backup
+    tsm-inspect verify backup
     local at
-    at=$(grep -abo plant saved/backup | head -n 1 | cut -d: -f1)
-    flip saved/backup $((at + 4))
-    run -5 tsm-cluster restore saved four
-    run -5 tsm-inspect verify saved
-
-    # Its list does not say that the files were evicted, and its sweep keeps what waits.
-    cp -a data copy
-    run -75 folder -d copy
-    tsm-query -d data 'DROP DATABASE plant'
-    folder -d data
-    "$old/tsm-ship" --to "file://$PWD/pool" --forget a
-    folder --restore "$(folder --waiting | cut -f 1 | uniq)" -d five
-    has_all five
+    at=$(grep -abo autogen backup/backup | head -n 1 | cut -d: -f1)
+    flip backup/backup $((at + 4))
+    run -5 tsm-cluster restore backup restored
+    run -5 tsm-inspect verify backup
 }
 
 # follow PAGE: runs its commands in this folder and beside a daemon. docs.bats runs the sections on

@@ -102,8 +102,7 @@ shorten() {
     wait_until grep -q 'damage: .*tombstone: the file is missing' log
 }
 
-@test "a renewal of a backup folder raises no alarm there or in its own backup, also by 0.4.0" {
-    need_release 0.4.0
+@test "a renewal of a backup folder raises no alarm there or in its own backup" {
     for name in m a b; do weeks 0 1 $name; done
     tsm-cluster -d data backup saved
     second -d saved --backup a
@@ -112,7 +111,7 @@ shorten() {
     tsm-cluster -d data backup --take-over saved
     second -d saved --backup a
     tsm-query -d data -b db 'DROP MEASUREMENT b'
-    "$old/tsm-cluster" -d data backup saved
+    tsm-cluster -d data backup saved
     [ "$(whole_files saved/data)" -eq 1 ]
     is_complete saved
     second -d saved --backup a
@@ -312,26 +311,6 @@ has_logged() {
     renew 0 ''
 }
 
-@test "release 0.4.0 restores and renews a backup with lineages" {
-    need_release 0.4.0
-    weeks 0 1
-    weeks 0 1 other
-    points data >all
-    serve
-    renew 0 ''
-    "$old/tsm-cluster" restore saved one
-    has_all one
-    "$old/tsm-cluster" -d data backup saved
-    stop_daemon
-    tsm-compact -d data --cold 0
-    renew 0 ''
-    folder -d data --evict
-    tsm-cluster -d data backup --references thin
-    "$old/tsm-inspect" verify thin second
-    "$old/tsm-cluster" -d data backup --references thin
-    [ "$(folder --list | grep -c ^pin)" = 1 ]
-}
-
 @test "a fetch names a missing tail; a lost object comes back from a backup" {
     evicted
     tsm-cluster -d data backup saved
@@ -396,11 +375,7 @@ has_logged() {
 }
 
 @test "verify reads the blocks of what release 0.4.0 has uploaded" {
-    need_release 0.4.0
-    weeks 0 1
-    flip $shard/*.tsm 100
-    mkdir second
-    "$old/tsm-ship" --to "file://$PWD/second" -d data --backup a
+    unpack_stored 0.4.0-damaged-upload # byte 100 of its file was flipped before
     ends 5 damaged tsm-inspect verify second
 }
 

@@ -23,9 +23,8 @@ many_files() {
     points data >all
 }
 
-@test "dense and evicted files are backed up without links, and no program misreads the backup" {
+@test "dense and evicted files are backed up without links" {
     need_odd_disk
-    need_release 0.4.0
     evicted
     usb tsm-cluster -d data backup saved
     [ -d saved/data/db ]
@@ -38,11 +37,6 @@ many_files() {
     [[ $output == *"0 copies"* ]]
     run -1 tsm-query -d saved -b db 'SELECT count(x) FROM m'
     [[ $output == *"read its folder 'content'"* ]]
-    run ! "$old/tsm-query" -d saved -b db 'SELECT count(x) FROM m'
-    run ! "$old/tsm-inspect" export saved
-    run ! "$old/tsm-inspect" repair saved
-    run ! "$old/tsm-compact" -d saved
-    run ! "$old/tsm-cluster" restore saved old
     has_all saved/content
     usb tsm-inspect verify saved
     tsm-cluster restore saved one

@@ -194,8 +194,8 @@ later_delete_is_undone() {
     done
 }
 
-@test "a copy of release 0.6.0 opens after each of many nights" {
-    need_release 0.6.0
+@test "a copy of the last release opens after each of many nights" {
+    need_last_release
     RANDOM=${SEED:-1}
     ingest x 1
     for ((i = 0; i < 8; i++)); do

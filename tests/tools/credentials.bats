@@ -217,27 +217,6 @@ says_fail() {
     grep 'current users are not known' body
 }
 
-@test "a group of release 0.3.0 is served by the password, and enrols after its upgrade" {
-    need_release 0.3.0
-    first_group
-    stop 0
-    start_node 0 --auth --map "$(url 0)"
-    PATH=$old:$PATH start_node 1 --auth --map "$(url 0)"
-    ready 0 --groups 2
-    cluster place x.m 2
-    TSM_PASSWORD=word login='' start_proxy 2 --auth -u boss
-    wait_until id_of 2
-    ready 2
-    put 204 2 '' 'm v=1 1'
-    wait_until holds 0 m 1
-    stop 1
-    start_node 1 --auth --map "$(url 0)"
-    wait_until id_of 1
-    must 0 "SET PASSWORD FOR boss = 'new'"
-    wait_until admits 401 1 boss:word
-    as boss:new wait_until holds 2 m 1
-}
-
 @test "a password file or a credential that is none stops the start" {
     start=(timeout 60 tsm-proxy -d node2 --bind "127.0.0.1:${ports[2]}" --cluster "$(url 0)")
     run -1 "${start[@]}" -u boss --password-file missing

@@ -529,25 +529,6 @@ uneven() {
     unchanged
 }
 
-@test "release 0.3.0 restores no backup with dense files, and leaves it sound" {
-    need_release 0.3.0
-    mixed
-    folder -q -d data --backup b
-    tsm-cluster -q -d data backup backup
-    find pool backup -type f -exec md5sum {} + >before
-    run ! "$old/tsm-ship" --to "file://$PWD/pool" --restore b -d shipped
-    run ! "$old/tsm-cluster" restore backup restored
-    [ -z "$(find . -path './shipped/*.tsm' -o -path './restored/*.tsm')" ]
-    md5sum --quiet -c before
-
-    # What it does for other backups in the pool takes nothing from this one.
-    rows 0 10 | "$old/tsm-ingest" -q -d other -b db
-    run "$old/tsm-ship" --to "file://$PWD/pool" -d other --backup old --take-over
-    run "$old/tsm-ship" --to "file://$PWD/pool" --forget old
-    folder -q --restore b -d shipped
-    unchanged shipped
-}
-
 served() {
     influx -port "$http" -database "$1" -format csv -execute "SELECT * FROM m WHERE ${2:-true}"
 }
@@ -602,91 +583,14 @@ refused() {
     timeout 30 "$@" >out 2>err </dev/null 3>&- || status=$?
     echo "$*: $status: $(head -c 300 err)"
     case $status in 1 | 5) ;; *) return 1 ;; esac
-    grep -qE 'newer-tsmkit|meta\.db|proto:|dense=1' out err || return
+    grep -qE 'meta\.db|proto:' out err || return
     ! grep -E 'host=|h[012]\b' out err || return
     sums data | diff before -
 }
 
-last_is_refused() {
-    local line pool=file://$PWD/pool
-    sums data >before
-    while read -r line; do
-        eval "refused \"\$old\"/tsm-$line" || return
-    done <<END
-compact -d data
-compact -d data --cold 0 -b db
-compact -d data --cold 0 -b db -p autogen --shard 3
-compact -d data --cold 0 --shard 1
-compact -d data --sections
-compact -d data --plan
-compact -d data --run plan
-inspect verify data
-inspect dump data
-inspect export data
-inspect export -b db -p autogen --skip-corrupt data
-inspect export data/data
-inspect report data
-inspect diff -b db data data
-inspect repair data
-inspect repair -b db data
-inspect repair data/data
-inspect repair data/meta/meta.db
-query -d data -b db 'SELECT * FROM m'
-query -d data -b db --skip-corrupt 'SELECT * FROM m'
-query -d data -b db 'SHOW SERIES'
-query -d data -b db 'DELETE FROM m'
-query -d data -b db 'DROP MEASUREMENT m'
-query -d data 'DROP SHARD 1'
-query -d data 'DROP DATABASE db'
-query -d data 'CREATE DATABASE new'
-query -d data --run-continuous-queries
-ingest -d data -b db input
-ingest -d data -b new input
-raftd -d data --bind 127.0.0.1:$http --backup-bind none
-raftd -d data --bind 127.0.0.1:$http --backup-bind none --role meta
-ship -d data --to $pool
-ship -d data --to $pool --plan
-ship -d data --to $pool --evict
-ship -d data --to $pool --take-over
-ship -d data --to $pool --backup old
-ship -d data --to $pool --check
-ship -d data --fetch
-END
-}
-
-prepare_refusals() {
-    need_release 0.3.0
-    mixed
-    rows 0 1 >input
-    compact --cold 0 --plan >plan
-    age data
-}
-
-@test "each program of release 0.3.0 fails on a dense directory, and changes nothing" {
-    prepare_refusals
-    last_is_refused
-    unchanged
-}
-
-@test "a plan that release 0.3.0 understands does not let it merge or drop dense files" {
-    need_release 0.3.0
-    mixed
-    compact --cold 0 --dense none --plan | grep -P '^merge\tdb\tautogen\t[12]\t000000001' >plan
-    printf 'drop\tdb\tautogen\t1\t000000001-000000003\t-\nexpire\tdb\tautogen\t2\t-\t-\n' >>plan
-    sums data >before
-    run -5 "$old/tsm-compact" -d data --run plan
-    [ "${#lines[@]}" -eq 4 ]
-    sums data | diff before -
-}
-
-@test "no choice is made under a daemon of release 0.3.0, or under influxd" {
-    need_release 0.3.0
+@test "no choice is made under influxd" {
+    command -v influxd >/dev/null || skip "no influxd"
     rows 0 7000 | put
-    PATH=$old:$PATH start_raftd --backup-bind none --compact-interval 0s
-    run -1 convert all
-    [[ $output == *'too old for dense files'* ]]
-    stop_server
-    unguarded data
     start_influxd
     run ! convert all
     [[ $output == *influxd* ]]
@@ -694,8 +598,7 @@ prepare_refusals() {
     only_tsm data
 }
 
-@test "release 0.3.0 fails on the log of a daemon with dense files" {
-    need_release 0.3.0
+@test "--flush makes dense files of the log of a killed daemon, and warns of them" {
     dense
     start_raftd --backup-bind none
     send 'm,host=h0 f=1 1600050000'
@@ -705,12 +608,6 @@ prepare_refusals() {
     cp -a data copy
     tsm-raftd -d copy --flush
     remember copy
-    sums data >before
-    refused "$old/tsm-raftd" -d data --flush
-    refused "$old/tsm-raftd" -d data --bind "127.0.0.1:$http" --backup-bind none
-    run ! "$old/tsm-cluster" -d data backup backup
-    "$old/tsm-cluster" -d data recover # it looks at the log alone
-    sums data | diff before -
     run -0 tsm-raftd -d data --flush
     [[ $output == *'before tsm-compact --dense none'* ]]
     only_dense data
@@ -737,51 +634,6 @@ influxd_is_refused() {
     unguarded data
     start_influxd
     served db | cmp all -
-}
-
-@test "release 0.3.0 reads and changes all after --dense none" {
-    need_release 0.3.0
-    mixed
-    compact --dense none
-    unguarded data
-    PATH=$old:$PATH
-    unchanged
-    tsm-inspect verify data
-    compact --cold 0
-    unchanged
-}
-
-# In a mount namespace: the choice is made, holds and is undone on a mount point.
-on_a_mount_point() {
-    mv data/data shards
-    mkdir data/data
-    mount --bind shards data/data
-    compact --dense cold
-    guarded data
-    compact --cold 0 --shard 1
-    has_formats data '1 1'
-    compact --cold 0 --plan >plan
-    last_is_refused
-    if command -v influxd; then
-        influxd_is_refused
-    fi
-    compact --dense none
-    unguarded data
-    PATH=$old:$PATH unchanged
-}
-
-@test "the guard holds where data is a mount point" {
-    need_release 0.3.0
-    how=(unshare -m --propagation private)
-    "${how[@]}" mount --bind pool pool || how=(unshare -rm --propagation private)
-    "${how[@]}" mount --bind pool pool || skip "mounting is not allowed here"
-    rows 0 7000 | put
-    remember
-    rows 0 1 >input
-    export -f on_a_mount_point compact ask points unchanged formats has_formats guarded unguarded \
-        sums refused last_is_refused influxd_is_refused
-    export LINK old port http
-    "${how[@]}" bash -ec on_a_mount_point
 }
 
 @test "a copy that has lost the link gets it again from each program that writes" {

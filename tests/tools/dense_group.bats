@@ -77,61 +77,6 @@ dense_three() {
     for n in 0 1 2; do wait_until has_rows $n 19000; done
 }
 
-@test "a member of release 0.3.0 keeps the group from dense files until it is upgraded" {
-    need_release 0.3.0
-    PATH=$old:$PATH spawn_member 0
-    spawn_member 1 --join "$(raft 0)" --dense all
-    spawn_member 2 --join "$(raft 0)"
-    wait_until status_is 1 0
-    put_rows 1 0 100
-    choose 400 2 cold
-    grep 'upgrade all members' body
-    run -1 tsm-compact -d node2 --cold 0 --dense all
-    [[ $output == *'upgrade all members'* ]]
-    run -1 put_rows 0 0 1 --dense all
-    [[ $output == *'too old for dense files'* ]]
-    wait_until grep -q 'dense all waits' log1
-    wait_until each only_tsm 0 1 2
-    each unguarded 0 1 2
-    stop 0
-    spawn_member 0
-    wait_until each guarded 0 1 2
-    put_rows 0 100 100
-    wait_until has_formats node0 '[1-9] *'
-    wait_until has_rows 0 200
-}
-
-@test "a node of release 0.3.0 gets no files from a group with dense files" {
-    need_release 0.3.0
-    dense_three
-    PATH=$old:$PATH spawn_member 3 --join "$(raft 0)"
-    wait_until grep -q 'install a newer one' log3
-    put_rows 0 7000 100
-    wait_until has_rows 1 7100
-    [ -z "$(find node3 -name '*.tsm')" ]
-}
-
-@test "a store of release 0.3.0 and dense files exclude each other until it is upgraded" {
-    need_release 0.3.0
-    store() { launch 2 tsm-raftd --role store -d store --cluster-key key; }
-    add() { tsm-cluster -H "$(url "$1")" store add "$(url 2)"; }
-    spawn_member 0
-    spawn_member 1 --dense cold # another group
-    PATH=$old:$PATH store
-    ready 0
-    add 0
-    choose 400 0 cold
-    grep 'does not know dense files' body
-    unguarded node0
-    wait_until guarded node1
-    run -1 add 1
-    [[ $output == *'does not know dense files'* ]]
-    stop 2
-    store
-    choose 204 0 cold
-    guarded node0
-}
-
 @test "a stopped member does not choose dense files alone" {
     start_group
     put_rows 0 0 100
@@ -175,24 +120,6 @@ dense_three() {
     wait_until only_tsm node2
     wait_until same_files 0 1 2
     for n in 0 1 2; do wait_until has_rows $n 7000; done
-}
-
-@test "a proxy of release 0.3.0 goes on in front of dense files" {
-    need_release 0.3.0
-    spawn_member 0 --map "$(url 0)"
-    ready 0
-    tsm-query -H "$(url 0)" 'CREATE DATABASE x'
-    PATH=$old:$PATH start_proxy 1
-    put_rows 1 0 100
-    choose 204 0 all
-    put_rows 1 100 6900
-    wait_until has_rows 1 7000
-    stop 1
-    PATH=$old:$PATH start_proxy 1
-    put_rows 1 7000 6000
-    wait_until has_rows 1 13000
-    wait_until has_formats node0 '[2-9] *'
-    run ! grep -E 'malformed|neither a seal' log1
 }
 
 @test "a measurement moves from a group with dense files to one without, and back" {

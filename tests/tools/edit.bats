@@ -558,9 +558,9 @@ END
     has "$old" "m,s=b v=2 $t"
 }
 
-@test "files of release 0.5.0 resume, guard and undo, and its server takes the new commands" {
-    need_release 0.5.0
-    local old=$BUILD/torture/0.5.0 edit=(--where "h = 'a'" set-field m 'v = v * 2')
+@test "files of the last release resume, guard and undo, and its server takes the new commands" {
+    need_last_release
+    local edit=(--where "h = 'a'" set-field m 'v = v * 2')
     store 'm,h=a v=1 1' "m,h=a v=3 $W"
     editor=$old/tsm-edit killed "${edit[@]}"
     has 'm,h=a v=2 1' "m,h=a v=3 $W"

@@ -379,13 +379,9 @@ unpack_in_place() {
 }
 
 @test "so is a copy from release 0.5.0" {
-    need_release 0.5.0
     for end in stop crash; do
         rm -rf node0
-        PATH=$old:$PATH ingest x 1
-        PATH=$old:$PATH serve
-        write_point 0 2
-        "$end" 0
+        unpack_stored "0.5.0-after-$end"
         tar cSf night.tar node0
         serve
         ask_all 0 'DROP DATABASE x'

@@ -6,7 +6,7 @@ setup() {
     enter_test 8
     head -c 32 /dev/urandom | base64 >key
     # An election fails the requests under way, so a short pause of the leader must not start one.
-    # Tests of the failover itself unset this. Releases up to 0.6.0 ignore it.
+    # Tests of the failover itself unset this.
     export TSM_RAFTD_ELECTION_TIMEOUT=3s
 }
 

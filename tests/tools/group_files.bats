@@ -343,15 +343,3 @@ many_deletes() {
     wait_until all_dense
     settles_at 5
 }
-
-@test "upgrade: a file that one member has lost under release 0.4.0 comes back" {
-    need_release 0.4.0
-    PATH=$old:$PATH three_files
-    stop_group
-    rm "node0/${file[0]}"
-    up 0 1 2
-    wait_until status_is 0 0
-    retry cluster lead "$(raft 0)"
-    wait_until all_have 3
-    settles_at 3
-}

@@ -88,8 +88,8 @@ check_cluster() {
     check_cluster
 }
 
-@test "so it does with a group of release 0.6.0" {
-    need_release 0.6.0
+@test "so it does with a group of the last release" {
+    need_last_release
     check_cluster "$old"
 }
 

@@ -662,27 +662,6 @@ overwrite_alike() {
     whole 2900
 }
 
-@test "others: release 0.4.0 drops, compacts and evicts" {
-    need_release 0.4.0
-    two_files
-    ingest 0 gone
-    "$old/tsm-query" -d data -b db 'DROP MEASUREMENT gone; DELETE FROM m WHERE time < 100s'
-    whole 1900
-    ingest 2000
-    "$old/tsm-compact" -q -d data --cold 0s
-    [ ! -e "$first" ]
-    whole 2900
-    tsm-inspect repair data
-    "$old/tsm-ship" -q -d data --to "$pool" --evict
-    whole 2900
-    ingest 3000
-    tail=$(echo "$shard"/*.tail)
-    rm "$tail"
-    missed "$tail"
-    tsm-inspect repair --from "$pool" data
-    whole 3900
-}
-
 counts() {
     reply "${ports[$1]}" 'SELECT count(v) FROM m' | grep ",$2]]"
 }

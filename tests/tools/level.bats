@@ -54,7 +54,7 @@ have_groups() {
 }
 
 @test "beside 0.7.0 all members keep deleted shard groups, and after the upgrade none does" {
-    need_release 0.7.0
+    need_last_release
     PATH=$old:$PATH spawn_member 1
     spawn_member 0 --join "$(raft 1)"
     spawn_member 2 --join "$(raft 1)"

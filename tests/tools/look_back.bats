@@ -115,7 +115,7 @@ check_old_source() {
 # split_cluster [PROGRAMS]: both data sets are split over two groups, and `ask` goes to their proxy.
 split_cluster() {
     local key fields date
-    second_release=${1-} start_cluster
+    start_cluster
     ask() {
         tsm-query -H "$(url 2)" -b x -f csv --no-header --precision rfc3339 "$1" >rows || return
         sed 's/T00:00:00Z//' rows | paste -sd ' '
@@ -204,12 +204,5 @@ END
 @test "a proxy over split measurements gives the same answers" {
     split_cluster
     check_holding
-    check_types
-}
-
-@test "a group of release 0.5.0 refuses the duration, and reads the types of the range" {
-    need_release 0.5.0
-    split_cluster "$old"
-    refuses <<<"SELECT $HELD FROM m WHERE $DAILY # needs a release after 0.5.0"
     check_types
 }

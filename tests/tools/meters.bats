@@ -160,14 +160,7 @@ END
 }
 
 @test "the points of overlapping shards are taken in order of time" {
-    need_release 0.3.0
-    PATH=$old:$PATH put <<<'m v=120 2024-02-01 12:00'
-    PATH=$old:$PATH ask 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 500w'
-    PATH=$old:$PATH put <<END
-m v=100 2024-01-01
-m v=8 2024-02-03 12:00
-m v=9 2024-02-20
-END
+    unpack_stored 0.3.0-overlapping-meter # 120 on 1 Feb; in a longer shard 100, 8 and 9
     [ "$(find data/data/x/autogen/* -prune | wc -l)" -eq 2 ]
     gives "$DAILY" "$ANSWER"
     gives "${DAILY/02-01/02-03}" 2024-02-03,8,64
@@ -231,25 +224,6 @@ END
     at '2024-02-02 12:00' gives "$query" '2024-02-01,0 2024-02-02,5 2024-02-03,'
     put <<<'m v=2 2024-02-02 18:00'
     at '2024-02-02 12:00' gives "${query/(v))/(v) * 2)}" '2024-02-01,0 2024-02-02,11 2024-02-03,4'
-}
-
-@test "a group of release 0.4.0 refuses the functions, and answers the rest" {
-    need_release 0.4.0
-    second_release=$old start_cluster
-    ask() { tsm-query -H "$(url 2)" -b x -f csv --no-header --precision s "$1"; }
-    ask 'CREATE DATABASE x'
-    cluster place x.m 2
-    cluster place x.s --by h
-    printf '%s v=1 1706745600\n' m s,h={a..l} |
-        curl -fsS "$(url 2)/write?db=x&precision=s" --data-binary @-
-    refuses <<END
-SELECT increase(v) FROM m # needs a release after 0.4.0
-SELECT time_weighted_mean(v) FROM m # needs a release after 0.4.0
-SELECT increase(v) FROM s # needs a release after 0.4.0
-END
-    gives "SELECT sum(v) FROM s WHERE $FEB GROUP BY time(1mo)" 1706745600,12
-    gives 'SELECT sum(x) FROM (SELECT v * 3 AS x FROM s)' 0,36
-    gives "SELECT sum(v) FROM m GROUP BY date_part('month', time)" 0,1,2
 }
 
 @test "intervals of hours are the same in both orders where the clocks go back" {

@@ -172,11 +172,7 @@ drop_first_shard() {
 }
 
 @test "overlapping shards move, unless both have a value for one time" {
-    need_release 0.3.0
-    echo {m,r}' v=1 1000000000;' | tr ';' '\n' | "$old/tsm-ingest" -q -d node0 -b x
-    "$old/tsm-query" -d node0 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 520w'
-    printf '%s\n' {m,r}" v=2 ${WEEK}000000000" {m,r}' v=3 '{0,1000000000,2000000000} |
-        "$old/tsm-ingest" -q -d node0 -b x
+    unpack_stored 0.3.0-overlapping-shards # m and r have a value at 1 s in both
     start_cluster
     cluster -n move x.m 2
     run -1 cluster move x.m 2
@@ -186,15 +182,6 @@ drop_first_shard() {
     put 204 0 '' {m,r}' v=4 1'
     cluster move x.m 2
     wait_until holds 2 m '3 4 3 2'
-}
-
-@test "a move is refused while a group runs release 0.3.0" {
-    need_release 0.3.0
-    two_groups "$old"
-    put 204 2 '' 'm v=1 1'
-    run -1 cluster --timeout 1s move x.m 1
-    [[ $output == *'a move needs level 3'* ]]
-    holds 2 m 1
 }
 
 # bats test_tags=quick

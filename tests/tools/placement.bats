@@ -63,19 +63,6 @@ split() {
     [ "$(jq '.results[0].series[0].values | length' body)" = 11 ]
 }
 
-@test "what a proxy of 0.3.0 has spooled for the wrong group arrives after its upgrade" {
-    need_release 0.3.0
-    split
-    stop 2
-    PATH=$old:$PATH start_proxy 2
-    wait_until put 204 2 consistency=any "$(seq -f 's,host=h%.0f,arch=x v=1 5' 12)"
-    stop 2
-    start_proxy 2
-    has_all() { must 2 'SELECT count(v) FROM s' && grep -F ',12]' body; }
-    wait_until has_all
-    put 204 2 '' "$(hosts v=2 6)"
-}
-
 @test "a full disk shows in the status of each group" {
     two_groups
     stop 1
@@ -206,41 +193,6 @@ split() {
             grep -F 'x.a\x1b[5m'
     }
     wait_until shown
-}
-
-@test "a group of 0.4.0 gets short forms spelled out, and refuses round() with digits" {
-    need_release 0.4.0
-    two_groups "$old"
-    put 204 2 '' 'm,h=a v=1.26 1' 'm,h=b v=2 2' 'm,h=c v=3 3'
-    holds 2 "m WHERE h IN ('a', 'b') AND date_part('second', time) =~ /2|3/" 2
-    holds 2 '(SELECT round(v, 1) AS v FROM m)' '1.3 2 3'
-    fails 2 'SELECT v FROM m WHERE round(v, 1) = 1.3' 'after 0.4.0'
-    fails 2 'CREATE CONTINUOUS QUERY c ON x BEGIN
-        SELECT round(max(v), 1) INTO t FROM m GROUP BY time(1d) END' 'needs level 5'
-    must 2 "DELETE FROM m WHERE h NOT IN ('a', 'b')"
-    holds 2 m '1.26 2'
-}
-
-@test "a group of 0.5.0 gives rows for expressions that it does not know" {
-    need_release 0.5.0
-    two_groups "$old"
-    put 204 2 '' 'm v=-2,ok=true 1' 'm v=3,ok=true 2' 'm v=4,ok=false 3'
-    holds 2 '(SELECT sum(v * v) AS v FROM m)' 29
-    holds 2 '(SELECT sum(v * (v > 0)) AS v FROM m)' 7
-    holds 2 '(SELECT sum(v * ok) AS v FROM m)' 1
-    holds 2 '(SELECT sum(least(v, 0)) AS v FROM m)' -2
-    holds 2 '(SELECT increase(v > 0) AS v FROM m WHERE time >= 2s)' 1
-    fails 2 'SELECT sum(v * v) FROM m WHERE least(v, 0) < 0' 'after 0.5.0'
-    fails 2 'DELETE FROM m WHERE least(v, 0) < 0' 'after 0.5.0'
-    holds 2 m '-2 3 4'
-}
-
-@test "a group of 0.6.0 gives rows for unsigned fields, and for numbers beside booleans" {
-    need_release 0.6.0
-    two_groups "$old"
-    put 204 2 '' 'm a=1u,b=4u,x=1 1' 'm x=true 1000000'
-    holds 2 '(SELECT sum((a - b) / b) AS v FROM m)' -0.75
-    holds 2 '(SELECT sum(x > 0) AS v FROM m)' 2
 }
 
 @test "both groups compute expressions in aggregates" {

@@ -41,10 +41,7 @@ corrections_replace() {
 }
 
 @test "a log of level 2 makes its overlapping groups again, and corrections find their shard" {
-    need_release 0.3.0
-    PATH=$old:$PATH start_node 0
-    grow_shards
-    stop 0 KILL
+    unpack_stored 0.3.0-grown-shards # killed after grow_shards
     start_node 0
     shard_days 0 '6-7 4-11'
     corrections_replace
@@ -166,53 +163,8 @@ corrections_replace() {
     holds 0 'autogen././' '1 4'
 }
 
-@test "a group refuses newer statements until its last member is upgraded" {
-    need_release 0.3.0
-    local small='CREATE CONTINUOUS QUERY c ON x BEGIN
-        SELECT sum(v) * 0.00001 INTO s FROM m GROUP BY time(1h) END'
-    PATH=$old:$PATH spawn_member 0
-    spawn_member 1 --join "$(raft 0)"
-    ready 1
-    must 1 'CREATE DATABASE joined'
-    grow_shards
-    shard_days 1 '6-7 4-11'
-    for statement in "$ALTER $LIMITS" 'DELETE FROM autogen.m' "$small"; do
-        fails 1 "$statement" 'needs level 3'
-    done
-    fails 1 'DELETE FROM m WHERE v > 0' 'DELETE with a condition on fields needs level 7'
-    fails 1 'DROP FIELD v FROM m' 'DROP FIELD needs level 4'
-    stop 0
-    spawn_member 0
-    ready 1 0 1
-    must 1 "$ALTER $LIMITS; $small"
-    for n in 0 1; do
-        holds $n m '0 1 2'
-        has_limits $n
-    done
-}
-
-@test "a cluster refuses newer statements until its last group is upgraded" {
-    need_release 0.3.0
-    tsm-query -d node0 "CREATE DATABASE x WITH $LIMITS"
-    two_groups "$old"
-    cluster place x.n 1
-    put 204 2 '' 'm v=1' 'n v=2'
-    fails 2 "$ALTER PAST LIMIT 1m" 'group 2: a write limit needs level 3'
-    fails 2 'DELETE FROM autogen././' 'needs level 3'
-    fails 2 'DELETE FROM m WHERE v > 0' 'group 2: DELETE with a condition on fields needs level 7'
-    fails 2 'DROP FIELD v FROM /./' 'group 2: DROP FIELD needs level 4'
-    fails 2 'SELECT sum(v) FROM m GROUP BY time(1mo)' upgrade
-    holds 2 m,n '1 2'
-    stop 1
-    start_node 1 --map "$(url 0)"
-    ready 1 2
-    must 2 'DELETE FROM autogen././'
-    holds 2 m,n ''
-    has_limits 2
-}
-
 @test "a delete by fields is refused until all groups check its rows again" {
-    need_release last
+    need_last_release
     two_groups "$old"
     put 204 2 '' 'm v=1 1' 'm v=2,s="ok" 2' 'm v=3,s="bad" 3'
     fails 2 "DELETE FROM m WHERE s != 'ok'" 'group 2: .* needs level 7'

@@ -82,7 +82,7 @@ remote_read() {
 }
 
 @test "reads see each write while the leader still runs the last release" {
-    need_release last
+    need_last_release
     start_mixed_group
     retry cluster lead "$(raft 2)"
     retry must 0 'CREATE DATABASE x'

@@ -52,18 +52,9 @@ change_catalog() {
 }
 
 @test "the log of a killed older release keeps what tools had added to the catalog" {
-    need_release 0.4.0
-    for snapshot in '' 1; do
+    for start in log snapshot; do
         rm -rf node0
-        if [ "$snapshot" ]; then
-            PATH=$old:$PATH serve
-            execute 'CREATE DATABASE first'
-            stop 0
-        fi
-        PATH=$old:$PATH ingest y 7
-        PATH=$old:$PATH serve
-        change_catalog
-        crash 0
+        unpack_stored "0.4.0-killed-$start" # after `ingest y 7`, a daemon has run change_catalog
         serve
         [ "$(values x) $(values y)" = '2 7' ]
         execute 'DROP DATABASE x'

@@ -101,15 +101,6 @@ backup_source() {
     [[ $output == *'group 2: not checked'* ]]
 }
 
-@test "scrub does not pass a member of release 0.5.0 as checked" {
-    need_release 0.5.0
-    start_mixed_group
-    run -75 tsm-cluster -d node0 scrub
-    [[ $output == *"$(raft 2): not checked"*'after 0.5.0'* ]]
-    run -1 tsm-cluster -d node2 scrub
-    [[ $output == *'after 0.5.0'* ]]
-}
-
 @test "verify and each kind of backup start the repair of what they find" {
     spawn_member 0 --map "$(url 0)" --backup-bind "127.0.0.1:${ports[3]}"
     spawn_member 1 --map "$(url 0)" --join "$(raft 0)"

@@ -136,19 +136,6 @@ END
     [[ $output == *rounded*'round() with digits'* && $output != *plain* ]]
 }
 
-@test "a backend without the short forms gets the long ones" {
-    need_release 0.4.0
-    PATH=$old:$PATH sample
-    launch 0 "$old/tsm-raftd" -d data --backup-bind none --reserve 1M
-    ready 0
-    launch 1 tsm-proxy -d spool --backend "$(url 0)"
-    ready 1
-    remote 1 "DELETE FROM m WHERE host IN ('a')"
-    [ "$(remote 1 'SELECT v FROM (SELECT v FROM m WHERE v BETWEEN 1 AND 3)')" = '2 3' ]
-    curl -s "$(url 1)/query" -d db=x -d 'params={"a":"b","b":"c","n":3}' \
-        -d 'q=SELECT sum(v) FROM m WHERE host IN ($a,$b) AND v BETWEEN 0 AND $n' | grep -F ',5]]'
-}
-
 @test "a day is one row where clocks change at midnight" {
     local zone day hours start query
     while read -r zone day hours; do

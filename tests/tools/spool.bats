@@ -233,11 +233,10 @@ move_unseen() {
     [ "$(metric rejected_total)" = 0 ]
 }
 
-@test "a spool from before the map, and one of release 0.3.0, reach the groups" {
-    need_release 0.3.0
+@test "a spool from before the map reaches the groups" {
     start_node 0
     must 0 'CREATE DATABASE x'
-    PATH=$old:$PATH start_proxy 2
+    start_proxy 2
     wait_until put 204 2 '' 'm v=0 0'
     stop 0
     spool 'm v=1 1' 'new v=1 1' 'new v=2 2'

@@ -70,21 +70,6 @@ waits() {
     wait_until write_point 2 1
 }
 
-@test "a member with a closed port is cut off, also if it or its leader is of release 0.5.0" {
-    need_release 0.5.0
-    PATH=$old:$PATH spawn_member 0
-    spawn_member 1 --join "$(raft 0)"
-    PATH=$old:$PATH spawn_member 2 --join "$(raft 0)"
-    formed
-    wait_until status_is 1 0
-    stop 2
-    PATH=$old:$PATH spawn_member 2 --raft-bind "127.0.0.1:${ports[7]}"
-    for n in 0 1; do
-        retry tsm-cluster -H "$(url 1)" lead "$(raft $n)"
-        wait_until is_marked 1 2 'cut off'
-    done
-}
-
 @test "a member that joins or repairs is not ready, and the status shows its progress" {
     head -c 3000000 /dev/urandom | base64 -w 1000 | awk '{print "m value=\"" $0 "\"", NR}' |
         tsm-ingest -q -d node0 -b x

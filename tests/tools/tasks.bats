@@ -7,20 +7,7 @@ load ../lib/testbed
     ONLY="lead grow shrink replace backup restore keys certificates kill freeze hang" python3 "$root/tests/torture/tasks.py"
 }
 
-# upgrade_from RELEASE
-upgrade_from() {
-    need_release "$1"
-    ONLY="upgrade lead backup restore" OLD=$old/tsm-raftd python3 "$root/tests/torture/tasks.py"
-}
-
 @test "a group of the last release is upgraded under writers, one member after the other" {
-    upgrade_from last
-}
-
-@test "a group of the release before the last is upgraded under writers, one member after the other" {
-    upgrade_from before-last
-}
-
-@test "a group of release 0.3.0 is upgraded under writers, one member after the other" {
-    upgrade_from 0.3.0
+    need_last_release
+    ONLY="upgrade lead backup restore" OLD=$old/tsm-raftd python3 "$root/tests/torture/tasks.py"
 }

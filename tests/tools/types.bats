@@ -212,21 +212,6 @@ restart() {
     holds 2 s '1 1.5'
 }
 
-@test "a group of release 0.4.0 agrees on types, and is not passed over" {
-    need_release 0.4.0
-    split "$old"
-    put 204 2 '' "${of[0]} a=1 1" "${of[1]} b=1 1"
-    put 400 2 '' "${of[1]} a=true 1"
-    put 400 2 '' "${of[0]} b=true 1"
-    stop 1
-    put 503 2 '' "${of[0]} b=true 1"
-    put 204 2 '' "${of[0]} a=2 1"
-    restart 1
-    put 204 2 '' "${of[0]} a=3 1"
-    stop 1
-    put 204 2 '' "${of[0]} b=1 1"
-}
-
 @test "of two changes of type at the same time, one wins" {
     split
     local values=(1i true '"a"' 1.5) writers

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# tests/tools/upgrade.bats: groups of earlier releases, with evicted and dense files.
+# tests/tools/upgrade.bats: upgrades from the last release, and the refusal of older ones.
 # shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own environment
 bats_require_minimum_version 1.5.0
 load group
@@ -28,16 +28,16 @@ evict() {
     all_have '*.tail'
 }
 
-# old_group RELEASE OPTION…: has an evicted shard, a local one, and a delete in both.
+# old_group: has dense files, an evicted shard, a local one, and a delete in both.
 old_group() {
-    need_release "$1"
+    need_last_release
     local PATH=$old:$PATH
     mkdir pool
-    spawn_member 0 "${@:2}"
+    spawn_member 0 --dense all
     spawn_member 1 --join "$(raft 0)"
     spawn_member 2 --join "$(raft 0)"
     formed
-    [ $# -eq 1 ] || wait_until guarded node0
+    wait_until guarded node0
     put_rows 0 6000
     wait_until all_have '*.tsm'
     wait_until evict
@@ -67,7 +67,7 @@ is_whole() {
 }
 
 @test "the fields that deletes of 0.7.0 have recorded are replayed, and ignored" {
-    need_release 0.7.0
+    need_last_release
     PATH=$old:$PATH spawn_member 0
     PATH=$old:$PATH spawn_member 1 --join "$(raft 0)"
     spawn_member 2 --join "$(raft 0)"
@@ -85,31 +85,6 @@ is_whole() {
     done
 }
 
-starts_after_crash() {
-    old_group "$@"
-    put_rows 8000 10
-    crash 0 1 2
-    for n in 0 1 2; do spawn_member $n; done
-    for n in 0 1 2; do wait_until has_metric $n 'tsmkit_raft_level 7'; done
-    is_whole
-}
-
-@test "a killed group of 0.3.0 with evicted files opens whole" {
-    starts_after_crash 0.3.0
-}
-
-@test "a killed group of 0.4.0 with dense and evicted files opens whole" {
-    starts_after_crash 0.4.0 --dense all
-}
-
-@test "a killed group of 0.5.0 with dense and evicted files opens whole" {
-    starts_after_crash 0.5.0 --dense all
-}
-
-@test "a killed group of the last release with dense and evicted files opens whole" {
-    starts_after_crash last --dense all
-}
-
 # Writes to both shards, through the proxy. No request may fail.
 write_on() {
     local k
@@ -123,9 +98,9 @@ write_on() {
     return 1
 }
 
-@test "a group of 0.4.0 with dense and evicted files is upgraded under load" {
+@test "a group of the last release with dense and evicted files is upgraded under load" {
     progress() { rm -f progress && wait_until test -e progress; }
-    old_group 0.4.0 --dense all
+    old_group
     [ "$(head -qc 4 pool/x/*/*/*.tsm)" = TSMD ]
     PATH=$old:$PATH start_proxy 3 --cluster "$(url 1),$(url 2)"
     wait_until curl -sf "$(url 3)/health"
@@ -133,7 +108,7 @@ write_on() {
     pids[4]=$!
     for n in 1 0 2; do
         progress
-        has_metric $n 'tsmkit_raft_level 4'
+        has_metric $n 'tsmkit_raft_level 6'
         stop "$n"
         spawn_member $n
         wait_until status_is $n 0
@@ -146,62 +121,9 @@ write_on() {
     for n in 0 1 2; do only_dense "node$n"; done
 }
 
-@test "members of two releases end with the same files after a merge that aligns blocks" {
-    agree() {
-        all_have '*-000000003.tsm' &&
-            [ "$(cksum node?/data/x/*/*/*.tsm | cut -d ' ' -f 1 | uniq | wc -l)" -eq 1 ]
-    }
-    need_release 0.5.0
-    start_mixed_group
-    awk 'BEGIN {srand(1); for (t = 0; t < 604800; t += 10)
-        printf "m v=%.4f %d000000000\n", rand(), 1609718400 + t}' >written
-    curl -sSf "$(url 0)/query" --data-urlencode 'q=CREATE DATABASE x'
-    curl -sSf --data-binary @written "$(url 0)/write?db=x"
-    wait_until all_have '*.tsm'
-    tsm-compact -q -d node0 --cold 0
-    wait_until agree
-    wait_until status_is 0 0
-    [ ! -e node2/raft/found ]
-    tsm-query -H "$(url 2)" -b x -f line 'SELECT count(v) FROM m' | grep count=60480i
-}
-
-@test "beside 0.5.0 a member can be downgraded, and continuous queries lack the newer forms" {
-    create() {
-        tsm-query -H "$(url 0)" \
-            "CREATE CONTINUOUS QUERY c$1 ON x BEGIN SELECT ${selects[$1]} END"
-    }
-    local n side='(SELECT max(v) FROM m GROUP BY time(1h))' rest='INTO t FROM m GROUP BY time(1h)'
-    local selects=("mean(v * w) $rest" "sum(v > 1) $rest" "least(max(v), 0) $rest"
-        "time_weighted_mean(v, 5m) $rest" "mean(*) AS * $rest" "max(v) $rest shift(1d)"
-        "max(a.max) INTO t FROM $side AS a JOIN $side AS b USING (time) GROUP BY time(1h)")
-    need_release 0.5.0
-    PATH=$old:$PATH spawn_member 1
-    spawn_member 0 --join "$(raft 1)"
-    spawn_member 2 --join "$(raft 1)"
-    formed
-    retry must 0 'CREATE DATABASE x'
-    for n in "${!selects[@]}"; do
-        run ! create "$n"
-        [[ $output == *'needs level 6'* ]]
-    done
-
-    crash 2
-    PATH=$old:$PATH spawn_member 2
-    formed
-    crash 2
-    tsm-inspect verify node2 # It must not take the downgrade for an older copy of the directory.
-    spawn_member 2
-    formed
-
-    crash 1
-    spawn_member 1
-    formed
-    for n in "${!selects[@]}"; do wait_until create "$n"; done
-}
-
 @test "beside 0.7.0, influxd restore refuses a policy with a duration, and names a way" {
     command -v influxd >/dev/null || skip "no influxd"
-    need_release 0.7.0
+    need_last_release
     backup=127.0.0.1:${ports[5]}
     PATH=$old:$PATH spawn_member 2
     spawn_member 0 --join "$(raft 2)" --backup-bind "$backup"
@@ -218,4 +140,46 @@ write_on() {
     db=again wait_until holds 2 m 1
     tsm-inspect restore saved new
     [[ $(tsm-inspect export -b short new) == 'm v=2 '* ]]
+}
+
+@test "a new group takes no entry before it is at the newest feature version" {
+    spawn_member 0
+    retry must 0 'CREATE DATABASE x'
+    has_metric 0 'tsmkit_raft_level 7'
+}
+
+# as_release VERSION PROGRAM: in the folder `older`, the last release's program reports VERSION.
+as_release() {
+    need_last_release
+    mkdir -p older
+    LC_ALL=C sed "s/$("$old/$2" --version | cut -d ' ' -f 3)/$1/g" "$old/$2" >"older/$2"
+    chmod +x "older/$2"
+}
+
+@test "a daemon below the floor serves InfluxDB's API to the tools, and nothing else" {
+    as_release 0.6.0 tsm-raftd
+    PATH=$PWD/older:$PATH spawn_member 0
+    retry must 0 'CREATE DATABASE x'
+    tsm-ingest -q -H "$(url 0)" -b x <<<'m v=1 1'
+    [ "$(tsm-query -H "$(url 0)" -b x -f line 'SELECT * FROM m')" = 'm v=1 1' ]
+    local refusal='runs tsmkit 0.6.0, but this program needs 0.7.0 or later there'
+    run ! tsm-cluster -H "$(url 0)" status
+    [[ $output == *"$refusal"* ]]
+    run ! tsm-edit -H "$(url 0)" -b x rename-field m v w
+    [[ $output == *"$refusal"* ]]
+    spawn_member 1 --join "$(raft 0)"
+    waits() { tsm-cluster -H "$(url 1)" wait --timeout 1s 2>&1 | grep 'stop all members'; }
+    wait_until waits
+    start_proxy 2
+    wait_until grep "$refusal" log2
+}
+
+@test "a store below the floor is not added, and a proxy of 0.4.0 gets no map" {
+    as_release 0.6.0 tsm-raftd
+    spawn_member 0
+    launch 1 older/tsm-raftd --role store -d store --cluster-key key
+    ready 0
+    run -1 cluster store add "$(url 1)"
+    [[ $output == *'runs tsmkit 0.6.0'* ]]
+    responds 400 0 'cluster/meta?known=0.0' 'needs tsmkit 0.7.0 or later on proxies'
 }

@@ -64,13 +64,3 @@ misses() {
     must 1 "CREATE USER a WITH PASSWORD 'p' WITH ALL PRIVILEGES"
     login=a:p ready 0 1 2 3 --groups 2
 }
-
-@test "a node and a proxy of release 0.5.0" {
-    need_release 0.5.0
-    PATH=$old:$PATH
-    start_node 0 --map "$(url 0)"
-    start_proxy 1
-    ready 0 1 --groups 1
-    curl -sSf "$(url 1)/query" -d 'q=CREATE DATABASE x'
-    curl -sSf "$(url 1)/write?db=x" -d 'm v=1'
-}

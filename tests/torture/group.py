@@ -275,11 +275,6 @@ def check_files(nodes, deadline=60, flushed=3):
         if not all(found and file in found for found in lists))), deadline
 
 
-def wait_for_snapshots(nodes):
-    """Up to 0.3.0 a member that is killed before its first snapshot numbers its shards anew."""
-    wait_until(lambda: all(n.metric("tsmkit_raft_snapshots_total") for n in nodes), "snapshots")
-
-
 def fault(rng, group):
     """One node has trouble for some seconds. What it was."""
     nodes = group.nodes
@@ -329,8 +324,6 @@ def main():
         for w in writing:
             w.run_now.set()
             w.start()
-        if OLD:
-            wait_for_snapshots(nodes)
         end, faults, wrong, settled = time.monotonic() + SECONDS, 0, None, []
         while time.monotonic() < end and not wrong:
             time.sleep(rng.uniform(0.5, 2))

@@ -43,10 +43,8 @@ trap 'kill "${!simulations[@]}"; exit 1' INT TERM
 search torture/{power,calls}:1:"$TORTURE_CUTS" torture/every-call:1:4
 search torture/edits:1:$((TORTURE_CUTS / 1000 + 1))
 search torture/{kill,daemon,group}:1:"$TORTURE_SECONDS"
-for release in last before-last; do
-    step "a group that is upgraded from the $release release" \
-        env OLD="$BUILD/torture/$release/tsm-raftd" python3 tests/torture/group.py "$TORTURE_SECONDS"
-done
+step "a group that is upgraded from the last release" \
+    env OLD="$BUILD/torture/last/tsm-raftd" python3 tests/torture/group.py "$TORTURE_SECONDS"
 search queries/follower:1:4000 queries/aged:1:10000
 step "stores that die" python3 tests/torture/stores.py
 search "lifecycle/sites:2:${TORTURE_RUNS:-300}" "lifecycle/clusters:1:${TORTURE_RUNS:-200}"
@@ -56,11 +54,7 @@ for disk in bindfs seconds; do
     step "operations on other file systems: $disk, exFAT" \
         bash tests/torture/file_systems.sh $disk --runs "${TORTURE_RUNS:-60}"
 done
-search lifecycle/before-last:1:60
-for release in last before-last; do
-    step "upgrades of a cluster from the $release release" \
-        python3 tests/lifecycle/upgrade.py --last "$BUILD/torture/$release"
-done
+step "upgrades of a cluster from the last release" python3 tests/lifecycle/upgrade.py
 step "tools, a group and a spool on FUSE and exFAT" unshare -m bats tests/torture/mounts.bats
 search "torture/requests:1:$TORTURE_REQUESTS"
 step "formats and queries on arm64" make --no-print-directory test-arm64

@@ -36,7 +36,7 @@ static void only_an_unknown_level_stops_the_node(void **state)
     assert_int_equal(tsm_node_open_engine(n, &opt, NULL), TSM_OK);
     assert_int_equal(apply(n, tsm_entry_body(TSM_ENTRY_BATCH, edit.map, &len), &len), TSM_OK);
     assert_int_equal(apply(n, tsm_entry_body(TSM_ENTRY_RUNS, edit.map, &len), &len), TSM_OK);
-    assert_int_equal(apply(n, tsm_entry_change(2, &edit, &len), &len), TSM_OK);
+    assert_int_equal(apply(n, tsm_entry_change(&edit, &len), &len), TSM_OK);
     assert_int_equal(rejected, 3);
     assert_int_not_equal(apply(n, tsm_entry_level(1000, &len), &len), TSM_OK);
     tsm_node_free(n);
@@ -53,9 +53,9 @@ static void what_is_malformed_or_overfills_a_slot_is_left_to_the_applier(void **
     const struct tsm_points points = {.points = &point, .n = 1, .fields = &field, .nfields = 1};
     const struct tsm_raft_entry head = {.db = TSM_STR("db"), .now = 1};
     size_t len, bad_len, decoded = 0;
-    uint8_t *good = tsm_entry_batch(e, 2, &head, &points, 0, 1, &len);
+    uint8_t *good = tsm_entry_batch(e, &head, &points, 0, 1, &len);
     field.name.n = 0;
-    uint8_t *bad = tsm_entry_batch(e, 2, &head, &points, 0, 1, &bad_len);
+    uint8_t *bad = tsm_entry_batch(e, &head, &points, 0, 1, &bad_len);
     assert_null(tsm_node_decode(n, 0, true, bad, bad_len));
     for (int i = 0; i < 100; i++)
         decoded += tsm_node_decode(n, 0, false, good, len) != NULL;

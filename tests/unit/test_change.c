@@ -442,13 +442,19 @@ static void bytes(void **state)
 
 /* What stands in a log is complete, can be read again, and knows no password. */
 /* The sender of a new record would rely on it, whereas one in a log must still be read. */
+static int check_at(struct tsm_change c, uint64_t level)
+{
+    c.rules = tsm_rules_at(level);
+    return tsm_change_check_rules(&c, NULL);
+}
+
 static void used_fields_are_only_replayed(void **state)
 {
     (void)state;
     static const uint8_t logged[] = {0x0a, 0, 0x12, 1, 'a', 0x18, 1, 0xba, 0x02, 4, 1, 'm', 1, 's'};
     struct tsm_change c;
     assert_int_equal(tsm_change_decode(logged, sizeof logged, &c, NULL), TSM_OK);
-    assert_int_equal(tsm_change_check_level(&c, 5, NULL), TSM_OK);
+    assert_int_equal(check_at(c, 5), TSM_OK);
     assert_int_equal(tsm_change_check_proposal(&c, 7, NULL), TSM_EQUERY);
 }
 
@@ -642,47 +648,17 @@ static void extensions_need_level_4(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char text[200], wanted[100];
-        struct tsm_err err = {0};
+        char text[200];
         snprintf(text, sizeof text,
                  "CREATE CONTINUOUS QUERY c ON d BEGIN SELECT max(v) INTO x FROM %s END",
                  cases[i][0]);
         struct tsm_change c = {.text = tsm_str_of(text)};
-        assert_int_equal(tsm_change_check_level(&c, 4, &err), TSM_OK);
-        assert_int_equal(tsm_change_check_level(&c, 3, &err), cases[i][1] ? TSM_EQUERY : TSM_OK);
-        if (!cases[i][1])
-            continue;
-        int n = snprintf(wanted, sizeof wanted, "%s needs level 4:", cases[i][1]);
-        assert_memory_equal(err.msg, wanted, (size_t)n);
+        assert_int_equal(check_at(c, 4), TSM_OK);
+        assert_int_equal(check_at(c, 3), cases[i][1] ? TSM_EQUERY : TSM_OK);
     }
     struct tsm_change older = {.text = TSM_STR("DELETE FROM rp.m")};
-    assert_int_equal(tsm_change_check_level(&older, 3, NULL), TSM_OK);
-    assert_int_equal(tsm_change_check_level(&older, 2, NULL), TSM_EQUERY);
-}
-
-static void newer_extensions_are_proposed_at_level_5(void **state)
-{
-    static const char *const cases[][2] = {
-        {"increase(v) INTO x FROM m", "increase()"},
-        {"max(w) INTO x FROM (SELECT time_weighted_mean(v) AS w FROM m)", "time_weighted_mean()"},
-        {"max(v) INTO x FROM (SELECT v FROM m HAVING round(v, 1) > 1)", "round() with digits"},
-        {"max(v) INTO x FROM m WHERE date_part('dow', time) IN ('6')", "compared with text"},
-        {"max(v) INTO x FROM m WHERE date_part('dow', time) !~ /6/", "compared with text"},
-        {"round(max(increase)) INTO x FROM m WHERE date_part('dow', time) IN (6, 0)", NULL},
-    };
-    (void)state;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char text[200];
-        struct tsm_err err = {0};
-        snprintf(text, sizeof text,
-                 "CREATE CONTINUOUS QUERY c ON d BEGIN SELECT %s GROUP BY time(1d) END",
-                 cases[i][0]);
-        struct tsm_change c = {.text = tsm_str_of(text)};
-        assert_int_equal(tsm_change_check_level(&c, 4, &err), TSM_OK); /* as 0.4.0 applies it */
-        assert_int_equal(tsm_change_check_proposal(&c, 5, &err), TSM_OK);
-        assert_int_equal(tsm_change_check_proposal(&c, 4, &err), cases[i][1] ? TSM_EQUERY : TSM_OK);
-        assert_true(!cases[i][1] || strstr(err.msg, cases[i][1]));
-    }
+    assert_int_equal(check_at(older, 3), TSM_OK);
+    assert_int_equal(check_at(older, 2), TSM_EQUERY);
 }
 
 int main(void)
@@ -696,7 +672,6 @@ int main(void)
         cmocka_unit_test(not_made),
         cmocka_unit_test(used_fields_are_only_replayed),
         cmocka_unit_test(extensions_need_level_4),
-        cmocka_unit_test(newer_extensions_are_proposed_at_level_5),
         cmocka_unit_test_setup_teardown(refused, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(bytes, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(texts, make_temp, remove_temp),

@@ -32,7 +32,7 @@ static uint8_t *encode(const struct tsm_points *points, size_t from, size_t to, 
 {
     struct tsm_entry_encoder *e = tsm_entry_encoder_new();
     struct tsm_raft_entry head = {.now = NOW, .db = TSM_STR("db"), .rp = TSM_STR("rp")};
-    uint8_t *p = tsm_entry_batch(e, 1, &head, points, from, to, len);
+    uint8_t *p = tsm_entry_batch(e, &head, points, from, to, len);
     tsm_entry_encoder_free(e);
     return p;
 }
@@ -78,11 +78,12 @@ static void a_batch_without_a_time_is_read(void **state)
     size_t len;
     parse("m f=1.5 10\n", &points);
     uint8_t *p = encode(&points, 0, 1, &len);
-    size_t body = tsm_get_be32(p + 4) - 8;
+    size_t later = 8 + 3; /* the time, and a byte each for id, map and unit */
+    size_t body = tsm_get_be32(p + 4) - later;
     p[0] = 1;
     tsm_put_be32(p + 4, (uint32_t)body);
-    memmove(p + 8, p + 16, len - 16);
-    assert_int_equal(tsm_entry_decode(p, len - 8, &entry, NULL), TSM_OK);
+    memmove(p + 8, p + 8 + later, body);
+    assert_int_equal(tsm_entry_decode(p, 8 + body, &entry, NULL), TSM_OK);
     assert_true(entry.now == 0 && tsm_str_eq(entry.db, TSM_STR("db")));
     assert_int_equal(tsm_entry_points(&entry, &unpacked, &back, NULL), TSM_OK);
     assert_int_equal(back.n, 1);
@@ -101,7 +102,7 @@ static void a_change_comes_back(void **state)
                            .hash = TSM_STR("$2a$10$x")};
     struct tsm_raft_entry entry;
     size_t len;
-    uint8_t *p = tsm_entry_change(1, &c, &len);
+    uint8_t *p = tsm_entry_change(&c, &len);
     assert_int_equal(len % TSM_ENTRY_ALIGN, 0);
     assert_int_equal(tsm_entry_decode(p, len, &entry, NULL), TSM_OK);
     assert_int_equal(entry.kind, TSM_ENTRY_CHANGE);
@@ -127,7 +128,7 @@ static void the_leader_puts_its_time_into_entries(void **state)
     tsm_line_parse(TSM_STR("m f=1 10\nm f=2\n"), &opt, &points, NULL, NULL);
     struct tsm_raft_entry head = {
         .now = 5, .id = {1, 9, 7, false}, .map = {true, 2, 300}, .db = TSM_STR("db")};
-    uint8_t *p = tsm_entry_batch(e, 2, &head, &points, 0, 2, &len);
+    uint8_t *p = tsm_entry_batch(e, &head, &points, 0, 2, &len);
     assert_int_equal(tsm_entry_time(p, len), 5);
     tsm_entry_stamp(p, len, NOW);
     assert_true(tsm_entry_time(p, len) == NOW);
@@ -140,7 +141,7 @@ static void the_leader_puts_its_time_into_entries(void **state)
     tsm_points_settle(&back, entry.now);
     assert_true(back.points[0].time == 10000000000 && back.points[1].time == 1700000000000000000);
     tsm_free(p);
-    p = tsm_entry_change(2, &c, &len);
+    p = tsm_entry_change(&c, &len);
     tsm_entry_stamp(p, len, NOW);
     assert_int_equal(tsm_entry_decode(p, len, &entry, NULL), TSM_OK);
     assert_true(entry.change.now == NOW && tsm_str_eq(entry.change.text, c.text));

@@ -12,12 +12,10 @@
 static void the_log_is_bounded_and_older_members_agree(void **state)
 {
     (void)state;
-    assert_int_equal(tsm_flush_log_bytes(10 * MB, 5), 160 * MB);
-    assert_int_equal(tsm_flush_log_bytes(100 * MB, 5), 512 * MB);
-    assert_int_equal(tsm_flush_log_bytes(400 * MB, 5), 1600 * MB);
-    assert_int_equal(tsm_flush_log_bytes(9000 * MB, 5), 2048 * MB);
-    assert_int_equal(tsm_flush_log_bytes(400 * MB, 4), 512 * MB);
-    assert_int_equal(tsm_flush_log_bytes(400 * MB, 2), 0);
+    assert_int_equal(tsm_flush_log_bytes(10 * MB), 160 * MB);
+    assert_int_equal(tsm_flush_log_bytes(100 * MB), 512 * MB);
+    assert_int_equal(tsm_flush_log_bytes(400 * MB), 1600 * MB);
+    assert_int_equal(tsm_flush_log_bytes(9000 * MB), 2048 * MB);
 }
 
 static unsigned intervals(uint64_t keys, uint64_t values)

@@ -89,8 +89,10 @@ static void changes_are_checked_and_routed(void **state)
         assert_int_equal(tsm_removal_change(malformed[i], db, 0, &a, &c, NULL), TSM_EQUERY);
     assert_int_equal(tsm_removal_change(sound, db, 0, &a, &c, NULL), TSM_OK);
     assert_true(tsm_str_starts(c.text, TSM_STR("DELETE FROM m ")) && tsm_change_drops_field(&c));
-    assert_int_equal(tsm_change_check_level(&c, 4, NULL), TSM_EQUERY);
-    assert_int_equal(tsm_change_check_level(&c, 5, NULL), TSM_OK);
+    c.rules = tsm_rules_at(4);
+    assert_int_equal(tsm_change_check_rules(&c, NULL), TSM_EQUERY);
+    c.rules = tsm_rules_at(5);
+    assert_int_equal(tsm_change_check_rules(&c, NULL), TSM_OK);
     assert_int_equal(tsm_removal_change(TSM_STR("\1p\1\377\0\1\377\5\2"), db, 0, &a, &c, NULL),
                      TSM_OK);
     assert_true(tsm_str_starts(c.text, TSM_STR("DELETE WHERE ")) && !tsm_change_drops_field(&c));

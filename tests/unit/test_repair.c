@@ -112,8 +112,18 @@ static void assert_kept(const struct tsm_buf *damaged)
  * key, so that, without the footer, the index seems to begin here. */
 #define DECOY TSM_STR("\0\x21\xff\xfe\x01 abcdefghijklmno")
 
-/* KEYS keys of different types and lengths, BLOCKS blocks each, of different sizes. */
-static void make_tsm(const char *path, bool sections)
+/* Removes all between the blocks and the seal. The seal is wrong afterwards. */
+static void strip_sections(struct tsm_buf *b, size_t blocks_end)
+{
+    size_t seal = tsm_get_be64(b->data + b->len - 8) - SEAL;
+    memmove(b->data + blocks_end, b->data + seal, b->len - seal);
+    b->len -= seal - blocks_end;
+    tsm_put_be64(b->data + b->len - 8, blocks_end + SEAL);
+}
+
+/* KEYS keys of different types and lengths, BLOCKS blocks each, of different sizes. Returns where the
+ * blocks end. */
+static size_t make_tsm(const char *path)
 {
     static const enum tsm_type types[KEYS] = {TSM_FLOAT, TSM_INTEGER, TSM_BOOLEAN, TSM_UNSIGNED,
                                               TSM_STRING};
@@ -121,8 +131,7 @@ static void make_tsm(const char *path, bool sections)
     struct tsm_values c = {0};
     struct tsm_buf block = {0};
     assert_int_equal(tsm_writer_open(&tsm_fs_posix, path, &w, NULL), TSM_OK);
-    if (!sections)
-        tsm_writer_plain(w);
+    size_t blocks_end = 5;
     for (int k = 0; k < (int)KEYS; k++) {
         char key[64];
         snprintf(key, sizeof key, "m%d%.*s,t=x#!~#v%d", k, k * 7 % 5, "xxxxx", k);
@@ -143,11 +152,13 @@ static void make_tsm(const char *path, bool sections)
             assert_int_equal(tsm_writer_block(w, tsm_str_of(key), c.type, c.t[0], c.t[c.n - 1],
                                               block.data, block.len, NULL),
                              TSM_OK);
+            blocks_end += 4 + block.len;
         }
     }
     assert_int_equal(tsm_writer_install(w, NULL), TSM_OK);
     tsm_buf_release(&block);
     tsm_values_release(&c);
+    return blocks_end;
 }
 
 /* The same file without its seal, as influxd would have written it. */
@@ -204,10 +215,12 @@ static struct maker start(bool sealed)
     snprintf(m.dir, sizeof m.dir, "%s", temp_dir);
     snprintf(m.path, sizeof m.path, "%s/" NAME, m.dir);
     snprintf(m.model, sizeof m.model, "%s/model", m.dir);
-    make_tsm(m.model, sealed);
+    size_t blocks_end = make_tsm(m.model);
     m.bytes = get_file(m.model);
-    if (!sealed)
+    if (!sealed) {
+        strip_sections(&m.bytes, blocks_end);
         strip_seal(&m.bytes);
+    }
     put_file(m.model, m.bytes.data, m.bytes.len);
     assert_int_equal(tsm_reader_open_bare(&tsm_fs_posix, m.model, &m.whole, NULL), TSM_OK);
     m.index = m.whole->index_offset;

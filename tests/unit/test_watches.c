@@ -73,7 +73,7 @@ static bool writes(struct leader *l, uint64_t id, const char *lines)
     struct tsm_points points = {0};
     size_t len;
     assert_true(tsm_line_parse(tsm_str_of(lines), &opt, &points, NULL, NULL));
-    uint8_t *p = tsm_entry_batch(e, TSM_LEVEL_SPANS, &head, &points, 0, points.n, &len);
+    uint8_t *p = tsm_entry_batch(e, &head, &points, 0, points.n, &len);
     tsm_points_release(&points);
     tsm_entry_encoder_free(e);
     return passes(l, p, &len);
@@ -82,7 +82,7 @@ static bool writes(struct leader *l, uint64_t id, const char *lines)
 static bool changes(struct leader *l, struct tsm_change c)
 {
     size_t len;
-    return passes(l, tsm_entry_change(TSM_LEVEL_SPANS, &c, &len), &len);
+    return passes(l, tsm_entry_change(&c, &len), &len);
 }
 
 static bool removes(struct leader *l, uint64_t id, const char *series, int64_t first, int64_t last)

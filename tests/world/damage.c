@@ -67,7 +67,7 @@ static struct tsm_raft_status status_of(const struct member *m)
 static bool sees_all(const struct member *m)
 {
     struct tsm_raft_status st = status_of(m);
-    return st.voters == w.size && st.members_agreed && m->node->level >= TSM_LEVEL_INVENTORY;
+    return st.voters == w.size && st.members_agreed && m->node->level >= TSM_LEVEL_FLOOR;
 }
 
 static bool has_formed(const struct member *m)

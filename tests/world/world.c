@@ -29,7 +29,7 @@ enum {
     PROXIES = 2,            /* in front of several groups */
     MACHINES = 6 + PROXIES, /* two groups of three */
     BACKUPS = 4,
-    LEVELS = TSM_LEVEL_INVENTORY, /* of entries; programs of the past and the present */
+    LEVELS = TSM_LEVEL_FLOOR + 1, /* Programs know this level, or at first only the floor. */
     BEGIN_MS = 40000,
     JOIN_MS = 4000,  /* less than a leader waits before it sends a snapshot again */
     LEARN_MS = 2000, /* until all proxies have asked whether there is a map */
@@ -718,8 +718,6 @@ static void begin(void)
     bool bootstraps = w.opt.members > 1 && sim_below(2);
     /* Else trouble meets the joins, and a program may be too old for the founder's level. */
     bool joins_in_peace = w.opt.seed % 10 == 0 && w.opt.sabotage == HONEST;
-    /* The level that programs know at first. */
-    uint64_t oldest = w.opt.seed % 3 == 1 ? 1 : LEVELS - 1;
     w.is_current = w.opt.groups > 1 || w.opt.damages || w.opt.slow || w.opt.seed % 3 == 0;
     damage_set_groups(w.members, w.n, w.opt.members);
     sim_set_observer(w.opt.talks ? tell : NULL);
@@ -732,7 +730,8 @@ static void begin(void)
         w.members[i].listed = w.opt.members;
         w.members[i].odd = i == odd;
         w.members[i].map = w.opt.groups > 1 ? FIRST_GROUP : NULL;
-        w.members[i].level = w.is_current ? 0 : oldest + (joins_in_peace ? 0 : sim_below(2));
+        w.members[i].level = w.is_current ? 0
+                                          : TSM_LEVEL_FLOOR + (joins_in_peace ? 0 : sim_below(2));
         if (w.opt.sabotage == NO_FSYNC)
             power_disk_lie(w.members[i].disk);
         if (!bootstraps)

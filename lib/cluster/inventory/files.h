@@ -37,7 +37,7 @@ int tsm_files_restore(struct tsm_files *f, const struct tsm_snapshot *s, bool ow
 
 /* ---- for the thread that applies log entries ---- */
 
-/* Starts replicating the shards' file lists, once the group reaches TSM_LEVEL_INVENTORY. */
+/* Starts replicating the shards' file lists, once the rules have an inventory. */
 int tsm_files_begin(struct tsm_files *f, struct tsm_err *err);
 /* Records the `flush` raft log entry at `index`. `mark` is the storage engine's write position at
  * that entry, and `body` has the ids of the shards for which a member requests a new file list. */

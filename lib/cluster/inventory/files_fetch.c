@@ -122,9 +122,8 @@ int tsm_files_fetch(void *source, const struct tsm_snapshot_file *file, struct t
     if (tsm_raft_check_room(raft, file->size, err) != TSM_OK)
         return TSM_ENOSPC;
     int rc = tsm_err_set(err, TSM_ENOTFOUND, "no member has the file");
-    tsm_buf_printf(&question, "bytes %" PRIu64 " %" PRIu64, file->digest, file->size);
-    if (tsm_files_have_begun(g.files))
-        tsm_buf_printf(&question, " %" PRIu64, s->shard);
+    tsm_buf_printf(&question, "bytes %" PRIu64 " %" PRIu64 " %" PRIu64, file->digest, file->size,
+                   s->shard);
     for (int leader = 1; leader >= 0; leader--)
         for (size_t i = 0;
              i < n && i < TSM_RAFT_MEMBERS_MOST && (rc == TSM_ENOTFOUND || rc == TSM_EIO); i++)
@@ -274,7 +273,7 @@ static bool is_ahead(struct tsm_files *f, const struct tsm_files_item *item)
 {
     struct tsm_data_node *n = f->node;
     uint64_t deleted = atomic_load(&tsm_node_last_in(n, tsm_str_of(item->db))->deleted);
-    return n->flush_interval > 0 && deleted > atomic_load(&n->flushed) && tsm_files_have_begun(f) &&
+    return n->flush_interval > 0 && deleted > atomic_load(&n->flushed) &&
            tsm_files_descend(f, item);
 }
 

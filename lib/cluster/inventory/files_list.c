@@ -269,7 +269,7 @@ bool tsm_files_has_peers(struct tsm_files *f)
 
 bool tsm_files_have_begun(const struct tsm_files *f)
 {
-    return atomic_load(&f->node->level) >= TSM_LEVEL_INVENTORY;
+    return tsm_node_rules(f->node).inventory;
 }
 
 bool tsm_files_are_current(const struct tsm_files *f)

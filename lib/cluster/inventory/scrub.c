@@ -248,7 +248,5 @@ int tsm_scrub_poll(struct tsm_data_node *n, struct tsm_str member, uint64_t roun
     snprintf(question, sizeof question, "scrub %" PRIu64, round);
     int rc = tsm_raft_ask_member(n->raft, m->address, tsm_str_of(question), tsm_pool_collect, out,
                                  err);
-    if (rc == TSM_ENOTFOUND)
-        tsm_err_set(err, rc, "the member needs a release after 0.5.0");
     return rc == TSM_OK ? rc : (err->code = TSM_EBUSY);
 }

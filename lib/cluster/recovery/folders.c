@@ -209,7 +209,7 @@ static bool is_foreign(struct comparison *c)
 /* Whether the log was written for a replay on the newest catalog. */
 static bool is_old(const struct comparison *c)
 {
-    return !c->f->grouped && c->level < TSM_LEVEL_REPLAY;
+    return !c->f->grouped && !tsm_rules_at(c->level).exact_replay;
 }
 
 /* Whether the folders have seen a later start or snapshot than the log has. */
@@ -372,7 +372,7 @@ static int take_found(struct comparison *c, bool replaced, struct tsm_err *err)
 
 static bool may_undo(const struct comparison *c)
 {
-    return c->undoes && c->level >= TSM_LEVEL_REPLAY;
+    return c->undoes && tsm_rules_at(c->level).exact_replay;
 }
 
 static int refuse_conflict(const struct comparison *c, struct tsm_err *err)

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/release.h"
 #include "base/alloc.h"
 #include "base/num.h"
 #include "cluster/compactor.h"
@@ -114,7 +115,10 @@ static const char *pending_step(struct tsm_data_node *n,
     const struct tsm_meta *m;
     if (n->grouped && !count)
         return "this node is joining its group";
-    if (atomic_load(&n->level) < tsm_members_level(members, count))
+    if (tsm_members_check_releases(members, count, NULL) != TSM_OK)
+        return "a member runs a release before " TSM_RELEASE_FLOOR
+               ": stop all members for this upgrade";
+    if (atomic_load(&n->level) < tsm_members_level(n, members, count))
         return "the group is not yet at the feature version that all members know";
     if (!n->sharding.follower)
         return NULL;
@@ -447,7 +451,6 @@ struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
         {"POST", "/cluster/dense", CHANGE, post_dense},
         {"POST", "/cluster/map", CHANGE | TSM_API_GIVES_USERS, tsm_cluster_post_map},
         {"POST", "/cluster/change", CHANGE, tsm_cluster_post_change},
-        {"POST", "/cluster/tap", CHANGE, tsm_cluster_post_tap},
         {"POST", "/cluster/portion-read", CHANGE, tsm_cluster_post_portion_read},
         {"POST", "/cluster/portion-change", CHANGE, tsm_cluster_post_portion_change},
         {"POST", "/cluster/sizes", CHANGE, tsm_cluster_post_sizes},

@@ -389,9 +389,3 @@ void tsm_cluster_post_portion_change(struct tsm_request *r)
 {
     tsm_request_hand_over(r, pool_of(r), change_portion);
 }
-
-void tsm_cluster_post_tap(struct tsm_request *r)
-{
-    tsm_request_error(r, TSM_HTTP_GONE, "a move by this tsm-cluster can lose values: upgrade it");
-    tsm_request_done(r);
-}

@@ -6,7 +6,5 @@
 
 void tsm_cluster_post_portion_read(struct tsm_request *r);
 void tsm_cluster_post_portion_change(struct tsm_request *r);
-/* Stops the move of release 0.3.0 before it copies anything. */
-void tsm_cluster_post_tap(struct tsm_request *r);
 
 #endif

@@ -46,8 +46,7 @@ void tsm_node_confirm_drops(struct tsm_sharding *n, bool all)
             .kind = TSM_MAP_CONFIRM, .group = g->id, .after = g->last_drop};
         /* Without --map, this directory has left its cluster. */
         if ((g->unconfirmed.n || (all && g->id != m->map.keeper)) &&
-            (!n->follower || send_map(n, &m->map, g)) && g->unconfirmed.n &&
-            atomic_load(n->level) >= TSM_LEVEL_DROPS)
+            (!n->follower || send_map(n, &m->map, g)) && g->unconfirmed.n)
             (void)tsm_node_propose_edit(n->node, &e, NULL); /* or with the leader's next round */
     }
     tsm_account_enter(account);

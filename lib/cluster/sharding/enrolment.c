@@ -10,8 +10,6 @@
 
 static int propose(struct tsm_sharding *n, struct tsm_map_edit *e, struct tsm_err *err)
 {
-    if (atomic_load(n->level) < TSM_LEVEL_CLUSTER)
-        return tsm_err_set(err, TSM_EBUSY, "the group has members that do not know credentials");
     e->group = tsm_node_group_id(n->node);
     return tsm_node_propose_edit(n->node, e, err);
 }

@@ -132,8 +132,7 @@ static int ask(struct tsm_follower *f, struct tsm_target *to, struct tsm_str own
     tsm_map_edit_encode(&e, &body);
     const struct tsm_client_parameter parameters[] = {{"known", tsm_str_of(known)},
                                                       {"growth", TSM_STR("true")}};
-    rc = post(f, to, "/cluster/map", tsm_buf_view(&body), parameters,
-              atomic_load(n->level) < TSM_LEVEL_CLUSTER ? 1 : 2, answer, heard, err);
+    rc = post(f, to, "/cluster/map", tsm_buf_view(&body), parameters, 2, answer, heard, err);
     tsm_buf_release(&body);
     return rc;
 }
@@ -188,10 +187,7 @@ static int take_over(struct tsm_follower *f, const struct tsm_buf *answer, struc
                         &edit);
     struct tsm_change c = {.now = tsm_now(), .map = tsm_buf_view(&edit)};
     struct tsm_err cause = {0};
-    if (atomic_load(n->level) < TSM_LEVEL_MAP)
-        rc = tsm_err_set(err, TSM_EBUSY, "the group has members that do not know maps yet");
-    else
-        rc = tsm_node_propose_change(n->node, &c, &cause);
+    rc = tsm_node_propose_change(n->node, &c, &cause);
     if (rc == TSM_EQUERY) /* another member was faster, or this group has a later map */
         rc = has_admin ? need_admin(n, err) : TSM_OK;
     else if (cause.code)
@@ -765,16 +761,10 @@ int tsm_node_edit_map(struct tsm_sharding *n, const struct tsm_map_edit *e, stru
     int rc = tsm_engine_meta(n->engine, &m, err);
     if (rc != TSM_OK)
         return rc;
-    if (atomic_load(n->level) < TSM_LEVEL_LIMITS) /* older members would not keep it */
-        edit.level = 0;
     bool known = is_known(m, &edit);
     tsm_meta_unref(m);
     if (known)
         return TSM_OK;
-    if (atomic_load(n->level) < TSM_LEVEL_MAP)
-        return tsm_err_set(err, TSM_EBUSY, "the group has members that do not know maps yet");
-    if (e->kind == TSM_MAP_TYPES && atomic_load(n->level) < TSM_LEVEL_TYPES)
-        return tsm_err_set(err, TSM_EQUERY, "the group has members that keep no field types");
     bool places = e->kind == TSM_MAP_TYPES || e->kind == TSM_MAP_PLACE || e->kind == TSM_MAP_SET ||
                   e->kind == TSM_MAP_DRAIN;
     if (places && (rc = tsm_node_check_current(n, err)) != TSM_OK)

@@ -17,7 +17,7 @@ int tsm_node_choose_owners(struct tsm_sharding *n, struct tsm_map_edit *e, struc
 {
     const struct tsm_meta *m;
     e->owners = (struct tsm_numbers){0};
-    if (e->kind != TSM_MAP_PLACE || e->group || atomic_load(n->level) < TSM_LEVEL_CLUSTER)
+    if (e->kind != TSM_MAP_PLACE || e->group)
         return TSM_OK;
     int rc = tsm_node_read_meta(n->node, &m, err);
     if (rc != TSM_OK)

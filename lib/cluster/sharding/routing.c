@@ -104,8 +104,7 @@ static bool owns_all(const struct tsm_database *db, uint64_t own, const struct t
     return owns;
 }
 
-/* The first measurement with a point of another group; NULL: none. A move of release 0.3.0 writes
- * its copies to a group that does not own them yet. */
+/* The first measurement with a point of another group; NULL: none. */
 static const struct tsm_placement *find_foreign(const struct tsm_database *db, uint64_t own,
                                                 const struct tsm_points *points)
 {
@@ -117,7 +116,6 @@ static const struct tsm_placement *find_foreign(const struct tsm_database *db, u
             continue;
         found = tsm_placement_find(db,
                                    tsm_line_measurement(points->points[i].raw_key, &routing.arena));
-        found = found->move ? NULL : found;
     }
     tsm_routing_release(&routing);
     return found;
@@ -136,13 +134,6 @@ static int check_owner(const struct tsm_meta *m, const struct tsm_database *db, 
     return p ? tsm_err_set(err, TSM_EMOVED, "points of %.*s belong to another group",
                            (int)p->measurement.n, p->measurement.p)
              : TSM_OK;
-}
-
-/* A member that is behind may only think that its group is alone. Then the log has a fence. */
-static bool can_be_fenced(const struct tsm_sharding *n, const struct tsm_group_map *map,
-                          uint64_t own)
-{
-    return tsm_group_by_id(map, own) && atomic_load(n->level) >= TSM_LEVEL_MAP;
 }
 
 static void service_write(void *node, const struct tsm_write_to *to, struct tsm_points *points,
@@ -165,9 +156,10 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
         tsm_points_release(points);
         tsm_buf_release(text);
         done(ctx, &(struct tsm_write_result){.code = rc, .message = err.msg});
-    } else if (to->map.known || (!others && !can_be_fenced(n, &m->map, id))) {
+    } else if (to->map.known || (!others && !tsm_group_by_id(&m->map, id))) {
         n->routing->group.write(n->node, to, points, text, done, ctx);
     } else if (!others || (db && owns_all(db, own->number, points))) {
+        /* A member that is behind may only think that its group is alone. The log has a fence. */
         take_shortcut(&s, &m->map, points, text);
     } else {
         write_by_proxy(&s, points, text);
@@ -213,7 +205,7 @@ static int service_edit(void *node, const struct tsm_edit_request *e, struct tsm
     struct tsm_edit_request here = *e;
     if (!e->to.map.known && has_others(map, id))
         return tsm_proxy_groups_edit(groups_of(n), e, token, err);
-    if (!e->to.map.known && can_be_fenced(n, map, id))
+    if (!e->to.map.known && own)
         here.to.map = (struct tsm_map_version){true, map->epoch, map->version};
     int rc = own && has_others(map, id)
                  ? check_owner(e->meta, e->db, own->number, &e->to.map, &e->points, err)

@@ -104,7 +104,7 @@ int tsm_node_revoke(struct tsm_sharding *n, struct tsm_str id, struct tsm_err *e
  * for that group. A member of that group passes NULL, and needs no password. */
 void tsm_node_keep_credential(struct tsm_sharding *n, struct tsm_target *first);
 /* Sets *is to whether `group` is the id of the metadata group, whose members `first` reaches. Needs
- * no login. *is is false if the responding member runs release 0.3.0. */
+ * no login. */
 int tsm_node_find_first(struct tsm_sharding *n, uint64_t group, struct tsm_target *first, bool *is,
                         struct tsm_err *err);
 

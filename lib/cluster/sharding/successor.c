@@ -74,11 +74,7 @@ int tsm_successor_look(struct tsm_sharding *n, struct tsm_err *err)
     if (settled || (rc = tsm_node_read_meta(n->node, &m, err)) != TSM_OK)
         return rc;
     struct tsm_account *account = tsm_account_enter(NULL);
-    tsm_node_raise_level(n->node);
-    if (atomic_load(n->level) >= TSM_LEVEL_CLUSTER)
-        rc = advance(n, m, err);
-    else if (m->map.keeper)
-        rc = tsm_err_set(err, TSM_EBUSY, "this map needs a release after 0.3.0 on all members");
+    rc = advance(n, m, err);
     tsm_account_enter(account);
     tsm_meta_unref(m);
     return rc;
@@ -123,9 +119,7 @@ int tsm_successor_hear(struct tsm_sharding *n, const struct tsm_map_edit *e,
     if (rc == TSM_OK && needed && map->succession && e->meta.n)
         rc = adopt(n, m, e, err);
     else if (rc == TSM_OK && needed)
-        rc = tsm_err_set(err, TSM_EMOVED,
-                         "the first group needs the map of this node, which releases after 0.3.0 "
-                         "send");
+        rc = tsm_err_set(err, TSM_EMOVED, "the first group needs the map of this node");
     tsm_meta_unref(m);
     return rc;
 }

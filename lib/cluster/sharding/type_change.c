@@ -32,17 +32,13 @@ int tsm_types_ask(const struct tsm_type_check *c, const struct tsm_group_map *ma
                   struct tsm_err *err)
 {
     struct tsm_target *t = NULL;
-    struct tsm_response head = {0};
-    struct tsm_client_request own = *r;
-    own.response = &head;
     int rc = tsm_watch_group(c->sharding->watch, to->number).stalls
                  ? tsm_err_set(err, TSM_EBUSY, "it does not answer")
                  : tsm_target_of_group(map, to, c->client, NULL, &t, err);
     if (rc == TSM_OK)
-        rc = tsm_target_call(t, &own, NULL, err);
-    int failure = head.reason == TSM_REASON_NO_ROUTE ? TSM_ENOTFOUND : TSM_EBUSY;
+        rc = tsm_target_call(t, r, NULL, err);
     tsm_target_free(t);
-    return rc == TSM_OK ? rc : tsm_err_wrap(err, failure, "group %" PRIu64, to->number);
+    return rc == TSM_OK ? rc : tsm_err_wrap(err, TSM_EBUSY, "group %" PRIu64, to->number);
 }
 
 int tsm_types_newest_map(const struct tsm_type_check *c, const struct tsm_meta **m,

@@ -22,8 +22,7 @@ struct tsm_type_check {
     bool has_waited;
 };
 
-/* Sends the HTTP request r to the group `to`. Returns TSM_ENOTFOUND if the responding server has no
- * such endpoint, and TSM_EBUSY for other failures. */
+/* Sends the HTTP request r to the group `to`. Any failure is TSM_EBUSY. */
 int tsm_types_ask(const struct tsm_type_check *c, const struct tsm_group_map *map,
                   const struct tsm_group_entry *to, const struct tsm_client_request *r,
                   struct tsm_err *err);

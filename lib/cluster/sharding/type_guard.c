@@ -203,7 +203,7 @@ static int ask(struct tsm_type_check *c, const struct tsm_group_entry *to, bool 
     }
     tsm_buf_release(&questions);
     tsm_buf_release(&types);
-    return rc == TSM_ENOTFOUND ? TSM_OK : rc; /* release 0.3.0 checks no types either */
+    return rc;
 }
 
 /* The engine would reject a type for good that only the copies of a move contradict. */

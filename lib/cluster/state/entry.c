@@ -90,14 +90,8 @@ static uint8_t *put_map(uint8_t *to, const struct tsm_map_version *map)
     return map->known ? to + tsm_put_uvarint(to, map->epoch) : to;
 }
 
-static uint8_t version_at(uint64_t level)
-{
-    return level >= TSM_LEVEL_MAP ? STAMPED : VERSION;
-}
-
-uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,
-                         const struct tsm_raft_entry *head, const struct tsm_points *points,
-                         size_t from, size_t to, size_t *len)
+uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, const struct tsm_raft_entry *head,
+                         const struct tsm_points *points, size_t from, size_t to, size_t *len)
 {
     size_t n = to - from;
     TSM_GROW(e->which, n, e->capwhich);
@@ -110,32 +104,28 @@ uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,
                            (size_t)bound + TSM_ENTRY_ALIGN);
     tsm_put_be64(p + HEAD, (uint64_t)head->now);
     uint8_t *at = p + HEAD + TIME;
-    if (version_at(level) == STAMPED) {
-        at = put_map(put_id(at, &head->id), &head->map);
-        at += tsm_put_uvarint(at, (uint64_t)points->open_unit);
-    }
+    at = put_map(put_id(at, &head->id), &head->map);
+    at += tsm_put_uvarint(at, (uint64_t)points->open_unit);
     at = put_text(put_text(at, head->db), head->rp);
     at += tsm_put_uvarint(at, e->points.len);
     at += LZ4_compress_fast_extState(e->lz4, (const char *)e->points.data, (char *)at,
                                      (int)e->points.len, bound, LZ4_SPEED);
-    p = finish(p, version_at(level), TSM_ENTRY_BATCH, (size_t)(at - p) - HEAD, len);
+    p = finish(p, STAMPED, TSM_ENTRY_BATCH, (size_t)(at - p) - HEAD, len);
     p[2] = (uint8_t)head->limited;
     p[3] = head->id.watched ? TSM_GUARD_WATCHED : TSM_GUARD_NONE;
     return p;
 }
 
-uint8_t *tsm_entry_change(uint64_t level, const struct tsm_change *c, size_t *len)
+uint8_t *tsm_entry_change(const struct tsm_change *c, size_t *len)
 {
     struct tsm_buf out = {0};
     uint8_t *p = tsm_buf_room(&out, HEAD + TIME + ID);
     tsm_put_be64(p + HEAD, (uint64_t)c->now);
-    out.len = HEAD;
-    if (version_at(level) == STAMPED)
-        out.len = (size_t)(put_id(p + HEAD + TIME, &c->id) - p);
+    out.len = (size_t)(put_id(p + HEAD + TIME, &c->id) - p);
     tsm_change_encode(c, &out);
     size_t body = out.len - HEAD;
     tsm_buf_room(&out, TSM_ENTRY_ALIGN);
-    p = finish(out.data, version_at(level), TSM_ENTRY_CHANGE, body, len);
+    p = finish(out.data, STAMPED, TSM_ENTRY_CHANGE, body, len);
     p[3] = c->id.watched ? TSM_GUARD_WATCHED : TSM_GUARD_NONE;
     return p;
 }

@@ -36,9 +36,10 @@
  * their own have it, too.
  *
  * All members have to do the same with an entry, also while some of them run an older program. So
- * what an entry does changes only with the level of the group. It begins at 1. The leader raises it
- * when all members know the next one. A member that does not know it applies nothing more, until it
- * has a newer program. At level 2 entries of version 3 began; cluster/state/level.c has all levels.
+ * what an entry does changes only with the level of the group (meta/level.h). A log begins at 1,
+ * and takes no other entry before the leader has raised that to the floor. The leader goes higher
+ * when all members know the next level. A member that does not know it applies nothing more, until
+ * it has a newer program.
  */
 #ifndef TSM_CLUSTER_ENTRY_H
 #define TSM_CLUSTER_ENTRY_H
@@ -93,11 +94,10 @@ struct tsm_entry_encoder *tsm_entry_encoder_new(void);
 void tsm_entry_encoder_free(struct tsm_entry_encoder *e);
 
 /* The points [from, to) as an entry, at bytes of tsm_alloc(). head has the rest: now, id, map, db,
- * rp, limited. level: that of the group; at level 1 all points have a time, and no entry an id. */
-uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,
-                         const struct tsm_raft_entry *head, const struct tsm_points *points,
-                         size_t from, size_t to, size_t *len);
-uint8_t *tsm_entry_change(uint64_t level, const struct tsm_change *c, size_t *len);
+ * rp, limited. */
+uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, const struct tsm_raft_entry *head,
+                         const struct tsm_points *points, size_t from, size_t to, size_t *len);
+uint8_t *tsm_entry_change(const struct tsm_change *c, size_t *len);
 uint8_t *tsm_entry_body(enum tsm_entry_kind kind, struct tsm_str body, size_t *len);
 
 uint8_t *tsm_entry_level(uint64_t level, size_t *len);

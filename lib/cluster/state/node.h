@@ -18,7 +18,6 @@ struct tsm_clock_reading tsm_node_time(void *node);
 /* The state of a write from its arrival to its response. A write has one or more log entries. */
 struct tsm_write {
     struct tsm_data_node *node;
-    uint64_t level; /* the feature version of the write's log entries */
     enum tsm_entry_limits limited;
     struct tsm_write_id id;
     struct tsm_map_version map;
@@ -71,7 +70,8 @@ int tsm_node_read_meta(struct tsm_data_node *n, const struct tsm_meta **m, struc
 /* Waits up to 2 seconds for the responsive followers to apply the last catalog change, and then
  * until all leases to use a cached copy of the old catalog have ended (api/freshness.h). */
 void tsm_node_await_copies(struct tsm_data_node *n);
-/* On the leader, proposes the highest feature version that all members support. */
+/* On the leader, proposes the highest feature version that all members support. In a group, call
+ * it only after tsm_node_enter(), which reaches the floor. */
 void tsm_node_raise_level(struct tsm_data_node *n);
 /* Waits until readers see no data that entries up to `index` delete. A timeout is TSM_EBUSY. */
 int tsm_node_wait_removed(struct tsm_data_node *n, uint64_t index, unsigned timeout_ms,

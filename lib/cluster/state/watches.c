@@ -229,7 +229,7 @@ uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_edit_claim cla
     tsm_pack_text(&body, database);
     for (size_t i = 0; i < n; i++)
         tsm_pack_text(&body, measurements[i]);
-    if (claim.canary) /* release 0.5.0 takes this for an incomplete name, and ignores it */
+    if (claim.canary)
         tsm_pack_number(&body, claim.canary);
     uint8_t *p = tsm_entry_body(TSM_ENTRY_WATCH, tsm_buf_view(&body), len);
     tsm_buf_release(&body);

@@ -12,7 +12,7 @@
  *                              while no entry has been applied
  *   "file NUMBER N OFFSET"     the content of the Nth file of the snapshot, counted from 0 over all
  *                              shards, from this offset on
- *   "copy-digest NUMBER N"     8 bytes digest of that file. 0.4.0 gives no answer.
+ *   "copy-digest NUMBER N"     8 bytes digest of that file.
  *   "done NUMBER"              removes the copy. Answers nothing.
  *
  * A copy that nobody has asked for during ten minutes is removed, too.

@@ -134,7 +134,6 @@ int tsm_copy_catalog(struct tsm_target *t, struct tsm_meta *m, struct tsm_buf *r
     if (rc == TSM_OK)
         rc = tsm_asking_begin(&a, err);
     if (rc == TSM_OK && a.rows && (rc = tsm_catalog_ask(t, &stored, err)) == TSM_EACCESS) {
-        /* as a proxy of 0.4.0, which has no such route */
         tsm_buf_printf(remarks, "; write limits could not be read: %s", err->msg);
         rc = TSM_OK;
     }

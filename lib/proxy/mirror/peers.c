@@ -75,7 +75,6 @@ int tsm_peers_send(struct tsm_peers *p, const struct tsm_client_request *r, stru
 {
     int first = TSM_OK;
     struct tsm_client_request own = *r;
-    own.no_route = "needs a release after 0.3.0";
     own.named = true;
     for (size_t i = 0; i < p->n; i++) {
         struct tsm_err cause;

@@ -2,6 +2,7 @@
 #include "query/change/change_place.h"
 
 #include "base/protobuf.h"
+#include "base/release.h"
 #include "influxql/extension.h"
 #include "influxql/parser.h"
 #include "query/change/removal.h"
@@ -73,55 +74,36 @@ bool tsm_change_drops_field(const struct tsm_change *c)
 
 /* ---- levels ---------------------------------------------------------------------------------- */
 
-/* What a statement has that needs a level; NULL: nothing. */
-static const char *newer_feature(const struct tsm_statement *st, int *level)
+static bool is_known(const struct tsm_statement *st, struct tsm_log_rules rules)
 {
     switch (st->kind) {
     case TSM_STATEMENT_CREATE_CONTINUOUS_QUERY:
-        *level = TSM_LEVEL_EXTENSIONS;
-        return tsm_select_older_extension(st->u.continuous.select);
+        return rules.extensions || !tsm_select_older_extension(st->u.continuous.select);
     case TSM_STATEMENT_DROP_FIELD:
-        *level = TSM_LEVEL_EXTENSIONS;
-        return st->title;
+        return rules.extensions;
     case TSM_STATEMENT_CREATE_DATABASE:
     case TSM_STATEMENT_CREATE_RETENTION_POLICY:
     case TSM_STATEMENT_ALTER_RETENTION_POLICY:
-        return st->u.ddl.has_future_limit || st->u.ddl.has_past_limit ? "a write limit" : NULL;
+        return !rules.old_catalog || !(st->u.ddl.has_future_limit || st->u.ddl.has_past_limit);
     default:
-        return tsm_statement_deletes_in_policy(st) ? "DELETE in one retention policy" : NULL;
+        return !rules.old_catalog || !tsm_statement_deletes_in_policy(st);
     }
 }
 
-int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct tsm_err *err)
+int tsm_change_check_rules(const struct tsm_change *c, struct tsm_err *err)
 {
-    struct tsm_ast ast;
-    const char *feature = NULL;
-    int needed = TSM_LEVEL_LIMITS;
-    if (c->spans.n && level < TSM_LEVEL_SPANS)
-        return tsm_err_set(err, TSM_EQUERY,
-                           "this needs level %d: upgrade all nodes to a release after 0.4.0 first",
-                           TSM_LEVEL_SPANS);
-    if (c->restored && level < TSM_LEVEL_RESTORED)
-        return tsm_err_set(
-            err, TSM_EQUERY,
-            "to restore a policy that has a duration, upgrade all nodes to a release "
-            "after 0.7.0 first, or use tsm-inspect restore");
-    if (level >= TSM_LEVEL_EXTENSIONS || c->map.n)
-        return TSM_OK;
-    if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1)
-        feature = newer_feature(&ast.statements[0], &needed);
+    struct tsm_ast ast = {0};
+    const struct tsm_log_rules r = c->rules;
+    bool known = (r.spans || !c->spans.n) && (r.restores || !c->restored) &&
+                 (r.extensions || !c->rows.n) &&
+                 !(r.old_catalog && (c->portion.n || c->spared.n || c->records.n));
+    if (known && !r.extensions && tsm_parse_query(c->text, &ast, NULL) == TSM_OK &&
+        ast.nstatements == 1)
+        known = is_known(ast.statements, r);
     tsm_ast_release(&ast);
-    if (c->rows.n) {
-        feature = "DELETE with a condition on fields";
-        needed = TSM_LEVEL_EXTENSIONS;
-    } else if (c->portion.n || c->spared.n || c->records.n) {
-        feature = needed == TSM_LEVEL_EXTENSIONS && feature ? feature : "a move";
-    }
-    if (!feature || level >= (uint64_t)needed)
-        return TSM_OK;
-    return tsm_err_set(err, TSM_EQUERY,
-                       "%s needs level %d: upgrade all nodes to a release after 0.3.0 first",
-                       feature, needed);
+    return known
+               ? TSM_OK
+               : tsm_err_set(err, TSM_EQUERY, "this needs a higher level: upgrade all nodes first");
 }
 
 int tsm_change_check_proposal(const struct tsm_change *c, uint64_t level, struct tsm_err *err)
@@ -130,20 +112,24 @@ int tsm_change_check_proposal(const struct tsm_change *c, uint64_t level, struct
     struct tsm_feature f = {0};
     if (c->used_fields.n) /* Its sender would rely on the record in later deletes. */
         return tsm_err_set(err, TSM_EQUERY, "releases after 0.7.0 keep no such record");
-    if (c->rows.n && !c->portion.n && level < TSM_LEVEL_WATCHED_ROWS)
-        return tsm_err_set(err, TSM_EQUERY,
-                           "DELETE with a condition on fields needs level %d: upgrade all nodes to "
-                           "a release after 0.7.0 first",
-                           TSM_LEVEL_WATCHED_ROWS);
-    if (!c->map.n && tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
-        ast.statements->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
+    if (c->restored && level < TSM_LEVEL_RESTORED)
+        return tsm_err_set(
+            err, TSM_EQUERY,
+            "to restore a policy that has a duration, upgrade all nodes to a release "
+            "after 0.7.0 first, or use tsm-inspect restore");
+    if (c->rows.n && !c->portion.n)
+        f = (struct tsm_feature){TSM_LEVEL_WATCHED_ROWS,
+                                 .name = "DELETE with a condition on fields"};
+    else if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
+             ast.statements->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
         f = tsm_select_feature(ast.statements->u.continuous.select);
     tsm_ast_release(&ast);
-    if (f.level <= TSM_LEVEL_EXTENSIONS || (uint64_t)f.level <= level)
-        return tsm_change_check_level(c, level, err);
+    if (f.level <= TSM_LEVEL_FLOOR || (uint64_t)f.level <= level)
+        return TSM_OK;
     return tsm_err_set(err, TSM_EQUERY,
-                       "%s needs level %d: upgrade all nodes to a release after 0.%d.0 first",
-                       f.name, f.level, f.level - 1);
+                       "%s needs level %d: upgrade all nodes to a release after " TSM_RELEASE_FLOOR
+                       " first",
+                       f.name, f.level);
 }
 
 int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_map *map,

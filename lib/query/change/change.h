@@ -31,20 +31,19 @@ struct tsm_change {
      * written at the same place, with the same points. */
     struct tsm_str shard_db, shard_rp;
     int64_t shard_start;
-    bool expiry;   /* from level 5 on: the shard stays unless it has expired by `now` */
+    bool expiry;   /* the shard stays unless it has expired by `now` */
     bool restored; /* from level 7 on: the policy that it creates is restored (meta/expiry.h) */
-    /* A change of the map (meta/meta_map.h), as bytes. Then there is no text. Groups know this
-     * from level 2 on (cluster/state/entry.h). */
+    /* A change of the map (meta/meta_map.h), as bytes. Then there is no text. */
     struct tsm_str map;
-    /* From level 3 on, packed as in meta/portion.h. A delete reaches only `portion`, and none of
+    /* Packed as in meta/portion.h. A delete reaches only `portion`, and none of
      * the list `spared`. A change with `records` has no text, and stores them in `portion`. */
     struct tsm_str portion, spared, records;
-    /* From level 4 on: a DELETE removes these rows of its one source (query/change/row_list.h). Its
+    /* A DELETE removes these rows of its one source (query/change/row_list.h). Its
      * condition only tells how they were found. */
     struct tsm_str rows;
     /* From level 7 on: the watch under which these were checked (cluster/state/watches.h). */
     uint64_t watch;
-    /* From level 5 on: a DELETE removes these (query/change/removal.h). Its text only routes it. */
+    /* A DELETE removes these (query/change/removal.h). Its text only routes it. */
     struct tsm_str spans;
     /* Instead of a text, in the logs of releases 0.5.0 to 0.7.0. Its content is ignored. */
     struct tsm_str used_fields;
@@ -52,9 +51,7 @@ struct tsm_change {
     uint64_t index;         /* of its entry in the log, when it is carried out; 0: there is none */
     uint64_t stored;        /* the last entry that the newest snapshot has; 0: there is none */
     struct tsm_write_id id; /* when it is proposed */
-    bool notes_drops;       /* it is carried out at TSM_LEVEL_DROPS or above */
-    bool prunes;            /* likewise TSM_LEVEL_PRUNED */
-    bool old_rules;         /* it is carried out below level 3: exactly as release 0.3.0 does */
+    struct tsm_log_rules rules; /* of the log at its entry, when it is carried out */
 };
 
 /* Whether the statement is a change: all are, except SELECT (also with INTO), SHOW, EXPLAIN and
@@ -71,10 +68,9 @@ bool tsm_statement_may_delete(const struct tsm_statement *st, struct tsm_str mea
 /* Whether it is a DELETE or DROP FIELD with a source that names a retention policy. */
 bool tsm_statement_deletes_in_policy(const struct tsm_statement *st);
 
-/* TSM_EQUERY: the statement needs such a level, and the group is below it. */
-int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct tsm_err *err);
-/* The same before it is proposed. This refuses more: 0.4.0 stores continuous queries that it cannot
- * run, so all members have to apply such an entry. */
+/* TSM_EQUERY: a logged change uses a feature that c->rules lack, so it had no effect. */
+int tsm_change_check_rules(const struct tsm_change *c, struct tsm_err *err);
+/* TSM_EQUERY: the change needs a level above both `level` and the floor, and is not proposed. */
 int tsm_change_check_proposal(const struct tsm_change *c, uint64_t level, struct tsm_err *err);
 /* That for all groups of a map but the one with the id `own`. */
 int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_map *map,

@@ -69,7 +69,7 @@ static int change_shard(struct ddl *run, struct tsm_meta *m, struct tsm_err *err
     run->db = tsm_arena_str(&run->arena, db->name);
     run->rp = tsm_arena_str(&run->arena, rp->name);
     int rc = tsm_meta_drop_shard(m, run->shard, run->change->now);
-    if (run->change->prunes)
+    if (run->change->rules.prunes)
         tsm_meta_prune_groups(m);
     return rc;
 }
@@ -90,7 +90,7 @@ static int change_database(struct ddl *run, struct tsm_meta *m, struct tsm_err *
     const struct tsm_ddl *d = &run->st->u.ddl;
     uint32_t replicas = (uint32_t)d->replication;
     struct tsm_rp_spec spec = policy_spec(d, &replicas);
-    bool notes = run->change->notes_drops;
+    bool notes = run->change->rules.notes_drops;
     if (notes && tsm_statement_check_free(run->st, m, err) != TSM_OK)
         return TSM_EMOVED;
     switch (run->st->kind) {
@@ -164,7 +164,7 @@ static int create_continuous(struct ddl *run, struct tsm_meta *m, struct tsm_err
                                  .query = old ? old->query : run->change->text,
                                  .owner = run->change->owner};
     struct tsm_buf text = {0};
-    if (run->change->old_rules) {
+    if (run->change->rules.old_catalog) {
         tsm_statement_print(&text, run->st);
         new.query = tsm_buf_view(&text);
     }
@@ -183,7 +183,8 @@ static int change_subscription(struct ddl *run, struct tsm_meta *m, struct tsm_e
         .mode = c->any ? TSM_STR("ANY") : TSM_STR("ALL"),
         .destinations = c->destinations,
         .ndestinations = c->ndestinations,
-        .created = m->map.version && !run->change->old_rules ? (uint64_t)run->change->now : 0,
+        .created = m->map.version && !run->change->rules.old_catalog ? (uint64_t)run->change->now
+                                                                     : 0,
     };
     return tsm_meta_create_subscription(m, c->database, c->rp, &s, err);
 }

@@ -4,7 +4,6 @@
 #include "base/alloc.h"
 #include "base/names.h"
 #include "influxql/extension.h"
-#include "meta/level.h"
 #include "query/change/delete_check.h"
 #include "query/expr/feature.h"
 #include "query/expr/reduce.h"
@@ -499,7 +498,7 @@ static int plan(struct planner *k, const struct tsm_statement *st, struct tsm_er
     if (p->by_rows)
         return TSM_OK;
     /* This condition would be logged as text, which older members evaluate differently. */
-    if (!k->fields.n && tsm_expr_feature(computed).level >= TSM_LEVEL_EXPRESSIONS)
+    if (!k->fields.n && tsm_expr_feature(computed).computes)
         return tsm_err_set(err, TSM_EQUERY, "to delete, least() and greatest() need a field");
     p->nparts = 0;
     p->why_no_fields = deletes ? p->why_no_fields : NULL;

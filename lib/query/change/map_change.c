@@ -42,14 +42,14 @@ static int take_over(void *ctx, struct tsm_meta *m, struct tsm_err *err)
     (void)err;
     tsm_map_forget_fences(&m->map, c->change->stored);
     tsm_meta_follow(m, &c->first, c->change->index);
-    /* When this group reaches the level, that changes the map: then it gets the limits. */
-    if (!c->change->old_rules)
+    if (!c->change->rules.old_catalog) {
         tsm_meta_follow_limits(m, &c->first);
-    if (c->change->old_rules)
-        m->credentials.n = 0;
-    if (c->change->old_rules)
-        m->map.cluster = m->map.keeper = 0;
-    for (size_t i = 0; i < m->map.ngroups && c->change->old_rules; i++)
+        return TSM_OK;
+    }
+    /* The group gets all this when it reports a higher level, as that changes the map. */
+    m->credentials.n = 0;
+    m->map.cluster = m->map.keeper = 0;
+    for (size_t i = 0; i < m->map.ngroups; i++)
         m->map.groups[i].level = 0;
     return TSM_OK;
 }

@@ -30,7 +30,7 @@ int tsm_removal_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_rem
                        struct tsm_err *err);
 bool tsm_removal_has_field(struct tsm_str bytes);
 /* Builds the change c, routed and applied like any DELETE, from an encoded list of time spans. c
- * borrows from all arguments and needs feature version TSM_LEVEL_SPANS. Fails with TSM_EQUERY if
+ * borrows from all arguments. Fails with TSM_EQUERY if
  * the list is malformed or empty. */
 int tsm_removal_change(struct tsm_str bytes, struct tsm_str database, int64_t now,
                        struct tsm_arena *a, struct tsm_change *c, struct tsm_err *err);

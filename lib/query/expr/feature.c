@@ -9,12 +9,18 @@
 #include "query/expr/function_table.h"
 #include "base/banned.h"
 
-static void need(struct tsm_feature *f, int level, const char *name, const char *suffix)
+static void note(struct tsm_feature *f, int level, const char *name, const char *suffix)
 {
     if (!name || level <= f->level)
         return;
     f->level = level;
     snprintf(f->name, sizeof f->name, "%s%s", name, suffix);
+}
+
+static void need(struct tsm_feature *f, int level, const char *name, const char *suffix)
+{
+    f->computes |= level != 0;
+    note(f, level, name, suffix);
 }
 
 static bool check_node(void *f, const struct tsm_expr *e)
@@ -27,18 +33,16 @@ static bool check_node(void *f, const struct tsm_expr *e)
     if (tsm_expr_aggregates_time(e))
         need(f, TSM_LEVEL_SQL, "an aggregate of the time", "");
     if (tsm_expr_rounds_to_digits(e))
-        need(f, TSM_LEVEL_METERS, "round() with digits", "");
+        note(f, TSM_LEVEL_FLOOR, "round() with digits", "");
     if (tsm_date_part_text(e))
-        need(f, TSM_LEVEL_METERS, "date_part() compared with text", "");
-    if (fn == TSM_FN_TIME_WEIGHTED_MEAN && e->u.call.nargs == 2)
-        need(f, TSM_LEVEL_EXPRESSIONS, "time_weighted_mean() with a duration", "");
+        note(f, TSM_LEVEL_FLOOR, "date_part() compared with text", "");
     return true;
 }
 
 struct tsm_feature tsm_expr_feature(const struct tsm_expr *e)
 {
     struct tsm_feature f = {0};
-    need(&f, TSM_LEVEL_EXTENSIONS, tsm_expr_extension(e), "");
+    note(&f, TSM_LEVEL_FLOOR, tsm_expr_extension(e), "");
     tsm_expr_walk(e, check_node, &f);
     return f;
 }
@@ -46,7 +50,7 @@ struct tsm_feature tsm_expr_feature(const struct tsm_expr *e)
 static bool check_argument(void *f, const struct tsm_expr *e)
 {
     if (e->kind == TSM_EXPR_BINARY || tsm_expr_is_math(e))
-        need(f, TSM_LEVEL_EXPRESSIONS, "an expression in an aggregate", "");
+        need(f, TSM_LEVEL_FLOOR, "an expression in an aggregate", "");
     return true;
 }
 
@@ -74,13 +78,13 @@ static void check_clauses(struct tsm_feature *f, const struct tsm_select *s)
     if (tsm_expr_has_time(s->having))
         need(f, TSM_LEVEL_SQL, "the time in HAVING", "");
     if (s->shift)
-        need(f, TSM_LEVEL_EXPRESSIONS, "shift()", "");
+        need(f, TSM_LEVEL_FLOOR, "shift()", "");
     for (size_t i = 0; i < s->nfields; i++)
         if (s->fields[i].keeps_names)
-            need(f, TSM_LEVEL_EXPRESSIONS, "AS *", "");
+            need(f, TSM_LEVEL_FLOOR, "AS *", "");
     for (size_t i = 0; i < s->nsources; i++) {
         if (s->sources[i].using)
-            need(f, TSM_LEVEL_EXPRESSIONS, "JOIN with USING", "");
+            need(f, TSM_LEVEL_FLOOR, "JOIN with USING", "");
         if (s->sources[i].subquery)
             check_clauses(f, s->sources[i].subquery);
     }
@@ -89,7 +93,7 @@ static void check_clauses(struct tsm_feature *f, const struct tsm_select *s)
 struct tsm_feature tsm_select_feature(const struct tsm_select *s)
 {
     struct tsm_feature f = {0};
-    need(&f, TSM_LEVEL_EXTENSIONS, tsm_select_older_extension(s), "");
+    note(&f, TSM_LEVEL_FLOOR, tsm_select_older_extension(s), "");
     tsm_select_walk(s, check_node, &f);
     check_clauses(&f, s);
     return f;

@@ -77,11 +77,11 @@ const struct tsm_function_row tsm_function_table[TSM_FUNCTIONS] = {
     [TSM_FN_SUM_HLL] = {"sum_hll", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_STRING, ALL,
                         .carry = TSM_CARRY_NEVER},
     [TSM_FN_INCREASE] = {"increase", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, NUMBERS,
-                         .before = true, .meter = true, .level = TSM_LEVEL_METERS,
+                         .before = true, .meter = true, .level = TSM_LEVEL_FLOOR,
                          .carry = TSM_CARRY_ZERO},
     [TSM_FN_TIME_WEIGHTED_MEAN] = {"time_weighted_mean", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD,
                                    TSM_RESULT_FLOAT, NUMBERS_BOOLEANS, .before = true,
-                                   .meter = true, .level = TSM_LEVEL_METERS,
+                                   .meter = true, .level = TSM_LEVEL_FLOOR,
                                    .carry = TSM_CARRY_NEVER},
     [TSM_FN_CORR] = {"corr", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, .strings = true,
                      .level = TSM_LEVEL_SQL, .accumulator = TSM_ACC_PRODUCTS, .finish = corr,
@@ -155,9 +155,9 @@ const struct tsm_function_row tsm_function_table[TSM_FUNCTIONS] = {
     MATH(CEIL, "ceil"),
     MATH(ROUND, "round"),
     [TSM_FN_LEAST] = {"least", TSM_KIND_MATH, TSM_ARGS_MATH_TWO, TSM_RESULT_SAME, NUMBERS,
-                      .level = TSM_LEVEL_EXPRESSIONS},
+                      .level = TSM_LEVEL_FLOOR},
     [TSM_FN_GREATEST] = {"greatest", TSM_KIND_MATH, TSM_ARGS_MATH_TWO, TSM_RESULT_SAME, NUMBERS,
-                         .level = TSM_LEVEL_EXPRESSIONS},
+                         .level = TSM_LEVEL_FLOOR},
 
 #define SQL(fn, text) \
     [TSM_FN_##        \

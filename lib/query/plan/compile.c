@@ -7,7 +7,6 @@
 #include "base/account.h"
 #include "base/time.h"
 #include "influxql/sql_form.h"
-#include "meta/level.h"
 #include "query/context/options.h"
 #include "query/expr/calendar_call.h"
 #include "query/expr/feature.h"
@@ -361,29 +360,16 @@ static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select 
     return compile_rest(&k);
 }
 
-static bool find_meter(void *found, const struct tsm_expr *e)
-{
-    *(bool *)found |= tsm_expr_is_call(e, "increase") || tsm_expr_is_call(e, "time_weighted_mean");
-    return true;
-}
-
-static bool is_extended(const struct tsm_expr *e)
-{
-    bool found = tsm_expr_extension(e) != NULL;
-    tsm_expr_walk(e, find_meter, &found);
-    return found;
-}
-
 static bool has_extension(const struct tsm_select *s)
 {
-    bool is = s->joins || s->fill == TSM_FILL_CARRY || is_extended(s->condition) ||
-              is_extended(s->having);
+    bool is = s->joins || s->fill == TSM_FILL_CARRY || tsm_expr_extension(s->condition) ||
+              tsm_expr_extension(s->having);
     for (size_t i = 0; i < s->nfields && !is; i++)
-        is = is_extended(s->fields[i].expr);
+        is = tsm_expr_extension(s->fields[i].expr);
     for (size_t i = 0; i < s->ndimensions && !is; i++)
-        is = is_extended(s->dimensions[i]);
+        is = tsm_expr_extension(s->dimensions[i]);
     for (size_t i = 0; i < s->nkeys && !is; i++)
-        is = is_extended(s->keys[i].expr);
+        is = tsm_expr_extension(s->keys[i].expr);
     for (size_t i = 0; i < s->nsources && !is; i++)
         is = s->sources[i].subquery && has_extension(s->sources[i].subquery);
     return is;
@@ -392,7 +378,7 @@ static bool has_extension(const struct tsm_select *s)
 int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, const struct tsm_query_options *o,
                 struct tsm_compiled *c, struct tsm_err *err)
 {
-    bool extended = has_extension(s) || tsm_select_feature(s).level >= TSM_LEVEL_EXPRESSIONS;
+    bool extended = has_extension(s) || tsm_select_feature(s).computes;
     s = tsm_restate(a, s);
     *c = (struct tsm_compiled){.arena = a,
                                .stmt = s,

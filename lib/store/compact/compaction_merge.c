@@ -313,7 +313,6 @@ int tsm_merge_write(struct tsm_merge *m, struct tsm_err *err)
     w.at = tsm_calloc(m->inputs->nfiles + 1, sizeof *w.at);
     int rc = TSM_OK;
     m->outputs.index_memory = m->run->memory / INDEX_SHARE;
-    m->outputs.plain = m->run->plain;
     m->outputs.check = verify_output;
     m->outputs.ctx = m;
     for (size_t i = 0; i < m->inputs->nfiles && rc == TSM_OK; i++)

@@ -34,8 +34,6 @@ static int begin_file(struct tsm_merge_outputs *o, struct tsm_err *err)
         return rc;
     }
     tsm_writer_limit_memory(f.writer, o->index_memory);
-    if (o->plain)
-        tsm_writer_plain(f.writer);
     if (o->max_size)
         tsm_writer_limit_size(f.writer, o->max_size);
     TSM_GROW(o->files, o->n + 1, o->cap);

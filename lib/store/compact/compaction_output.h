@@ -38,7 +38,6 @@ struct tsm_merge_outputs {
     size_t norigins;
     uint64_t max_size;   /* of a file; 0: TSM_MAX_FILE_SIZE */
     size_t index_memory; /* what an index needs besides waits in a file */
-    bool plain;          /* tsm_writer_plain() */
     bool dense;
     /* Looks at a file that is finished, under its temporary name. An error ends the merge. */
     int (*check)(void *ctx, const char *path, struct tsm_err *err);

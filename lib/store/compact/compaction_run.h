@@ -43,7 +43,6 @@ struct tsm_compaction_run {
     size_t memory;
     uint64_t io_limit; /* the most bytes written per second; 0: no limit */
     uint64_t max_size; /* bytes of an output, about; 0: TSM_MAX_FILE_SIZE */
-    bool plain;        /* outputs have no index of series (tsm_writer_plain()) */
     /* The data directory, whose guard dense outputs need (meta/dense_guard.h); NULL: they need
      * none. */
     const char *guarded;

@@ -60,12 +60,11 @@ static int look_for(const struct tsm_fs *fs, const char *dir, const char *name)
     return e;
 }
 
-/* Version 0.1.0 had a mark for trouble instead. Later logs have `committed` or `member`. */
+/* Version 0.1.0 had a mark for trouble instead. Later logs have `member`. */
 static bool is_flushed_by_old_rule(const struct tsm_fs *fs, const char *dir)
 {
     return look_for(fs, dir, "raft/metadata1") == 0 &&
            look_for(fs, dir, "raft/unflushed") == -ENOENT &&
-           look_for(fs, dir, "raft/committed") == -ENOENT &&
            look_for(fs, dir, "raft/member") == -ENOENT;
 }
 

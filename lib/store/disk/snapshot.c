@@ -4,13 +4,14 @@
 #include "base/alloc.h"
 #include "base/pack.h"
 #include "format/tail.h"
-#include "meta/level.h"
 #include "store/disk/data_dir.h"
 #include "store/inventory/listing.h"
 #include "base/banned.h"
 
 enum {
     VERSION = 1,
+    WITH_SENDERS = 2, /* the levels from which a snapshot has these parts */
+    WITH_INVENTORY = 5,
     SHARD_MIN = 4, /* bytes of the smallest shard and file, which bound how many there can be */
     FILE_MIN = 11,
 };
@@ -77,15 +78,15 @@ void tsm_snapshot_encode(const struct tsm_snapshot *s, struct tsm_buf *out)
             tsm_pack_be64(out, f->digest);
         }
     }
-    if (s->level >= TSM_LEVEL_MAP)
+    if (s->level >= WITH_SENDERS)
         tsm_pack_number(out, s->level);
-    if (s->level >= TSM_LEVEL_INVENTORY && s->inventory.n) {
+    if (s->level >= WITH_INVENTORY && s->inventory.n) {
         put_wrapped(s, out);
         return;
     }
-    if (s->level >= TSM_LEVEL_MAP && (s->senders.n || s->runs.n))
+    if (s->level >= WITH_SENDERS && (s->senders.n || s->runs.n))
         tsm_pack_text(out, s->senders);
-    if (s->level >= TSM_LEVEL_MAP && s->runs.n)
+    if (s->level >= WITH_SENDERS && s->runs.n)
         tsm_pack_text(out, s->runs);
 }
 
@@ -115,7 +116,7 @@ static bool get_shard(struct tsm_unpacker *u, struct tsm_snapshot_shard *s)
 
 static bool is_wrapped(const struct tsm_snapshot *s)
 {
-    return s->level >= TSM_LEVEL_INVENTORY && tsm_str_starts(s->senders, WRAPPED);
+    return s->level >= WITH_INVENTORY && tsm_str_starts(s->senders, WRAPPED);
 }
 
 static bool get_all(struct tsm_unpacker *u, struct tsm_snapshot *s)
@@ -128,7 +129,7 @@ static bool get_all(struct tsm_unpacker *u, struct tsm_snapshot *s)
         if (!get_shard(u, add_shard(s)))
             return false;
     s->level = 1;
-    if (u->p < u->end && (!tsm_unpack_number(u, UINT64_MAX, &s->level) || s->level < TSM_LEVEL_MAP))
+    if (u->p < u->end && (!tsm_unpack_number(u, UINT64_MAX, &s->level) || s->level < WITH_SENDERS))
         return false;
     if (u->p < u->end && !tsm_unpack_text(u, &s->senders))
         return false;

@@ -106,18 +106,15 @@ int tsm_engine_write(struct tsm_engine *e, const struct tsm_points *batch, tsm_r
  * (tsm_engine_trouble()). */
 int tsm_engine_sync(struct tsm_engine *e, struct tsm_err *err);
 
-/* Whether points that are frozen from now on go to files without list of keys and index of series
- * (tsm_writer_plain()). For members of a group, whose files have to be the same. */
-void tsm_engine_write_plain(struct tsm_engine *e, bool plain);
 /* Which files are dense, by meta.db. Any thread. */
 enum tsm_dense tsm_engine_dense(struct tsm_engine *e);
 /* Saves meta.db although it has not changed, which lifts a needless guard. Any thread. */
 int tsm_engine_renew_meta(struct tsm_engine *e, struct tsm_err *err);
 /* Whether shards are made and chosen as in release 0.3.0: new groups may overlap others, and a
- * point goes to the shard of the point before if that has its time. For logs and groups of then. */
+ * point goes to the shard of the point before if that has its time. For logs of then. */
 void tsm_engine_allow_overlap(struct tsm_engine *e, bool allow);
 /* Whether types outlive their values as in release 0.4.0: while a delete fails, and after several
- * deletes have emptied a block. A delete then flushes all shards. For logs and groups of then. */
+ * deletes have emptied a block. A delete then flushes all shards. For logs of then. */
 void tsm_engine_keep_old_types(struct tsm_engine *e, bool keep);
 /* While this is set, a point whose type depends on a failing delete stops its shard, and the write
  * goes on. No later mark counts as flushed, so the caller's log keeps the points. Any thread. */

@@ -35,7 +35,6 @@ static struct tsm_engine_work *new_work(const struct tsm_engine *e, struct tsm_m
     w->table = m;
     w->bytes = tsm_memtable_bytes(m, e->jobs);
     w->for_delete = for_delete;
-    w->plain = e->plain;
     w->dense = e->meta.dense == TSM_DENSE_ALL;
     w->nshards = e->nshards;
     w->shards = tsm_calloc(w->nshards, sizeof *w->shards);
@@ -63,11 +62,6 @@ static void freeze(struct tsm_engine *e, struct tsm_memtable *fresh, bool for_de
     tsm_turn_give(&e->turn);
     atomic_store(&e->filling, false);
     tsm_engine_start_work(e);
-}
-
-void tsm_engine_write_plain(struct tsm_engine *e, bool plain)
-{
-    e->plain = plain;
 }
 
 static void discard(struct tsm_engine *e)

@@ -109,7 +109,6 @@ struct tsm_engine_work {
     struct tsm_flush_shard **shards; /* by the memtable's shard numbers */
     uint8_t *due;                    /* by the same numbers; 1: not in files yet */
     size_t nshards;
-    bool plain;    /* as tsm_engine_write_plain() said when it was frozen */
     bool dense;    /* as meta.db said then */
     bool detached; /* a copy of one shard's points, from a memtable that had more */
     bool partial;  /* the active memtable has kept older points of other shards */
@@ -132,7 +131,6 @@ struct tsm_engine {
     size_t batch_from;
     unsigned jobs;
     bool dry_run;
-    bool plain;           /* the next files; only the writer uses it */
     bool read;            /* others read from this engine (tsm_engine_read_shard()) */
     bool daemon;          /* and its caller keeps the log, so it cannot refuse what it is given */
     atomic_bool starting; /* tsm_engine_set_starting() */

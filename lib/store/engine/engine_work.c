@@ -315,7 +315,6 @@ static void write_out(struct tsm_engine *e, struct tsm_engine_work *w, uint8_t *
         .turn = &e->turn,
         .jobs = e->jobs,
         .index_memory = e->memory / INDEX_SHARE,
-        .plain = w->plain,
         .dense = w->dense,
         .guarded = e->dir,
         .batch_from = batch_from(e, w),

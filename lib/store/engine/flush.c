@@ -428,7 +428,6 @@ static int flush_as(bool dense, struct tsm_flush *f, struct tsm_flush_span *runs
         .fs = f->fs,
         .files = shard->files,
         .index_memory = f->index_memory,
-        .plain = f->plain,
         .dense = dense,
         .guarded = f->guarded,
         .unsynced = f->batch ? &f->batch->unsynced : NULL,

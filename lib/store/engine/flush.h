@@ -33,7 +33,6 @@ struct tsm_flush {
     struct tsm_turn *turn; /* the fair lock of readers, held while columns are moved; may be NULL */
     unsigned jobs;
     size_t index_memory; /* for the index of the file that is being written */
-    bool plain;          /* tsm_writer_plain() */
     bool dense;          /* the format of the files */
     /* The data directory; files are TSM while it has no guard (meta/dense_guard.h). NULL: no guard
      * is needed. */

@@ -36,8 +36,6 @@ static int start(struct tsm_flush_file *f, struct tsm_err *err)
     if (rc != TSM_OK)
         return rc;
     tsm_writer_limit_memory(f->writer, f->index_memory);
-    if (f->plain)
-        tsm_writer_plain(f->writer);
     ++*next;
     tsm_buf_reset(&f->first);
     tsm_buf_reset(&f->last);

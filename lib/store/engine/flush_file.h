@@ -20,7 +20,6 @@ struct tsm_flush_file {
     bool late;
     /* for the index of the open file; the rest of the index goes to a temporary file */
     size_t index_memory;
-    bool plain; /* tsm_writer_plain() */
     bool dense;
     const char *guarded; /* as in struct tsm_flush */
     /* Both or neither: files are written through this table, and wait in this list. */

@@ -63,7 +63,7 @@ def is_close(found, due):
     return found == due if isinstance(due, int) else math.isclose(found, due, abs_tol=1e-12)
 
 
-@operation(POINTS, modern=True, cluster=True)
+@operation(POINTS, cluster=True)
 def ask_corrected_shapes(w, rng):
     """Adds rows so that two shards have other hosts, and one has a value in each second."""
     if not w.up_to_date:

@@ -20,10 +20,6 @@ def in_pool(w, rng):
     return PoolBackup(w, f"{rng.choice(('mon', 'tue'))}{w.pools.index(w.pool)}", w.pool)
 
 
-def can_use_folders(w):
-    return w.modern or w.scene.site in SERVERS
-
-
 def in_folder(w, rng, pool=None):
     backup = FolderBackup(w, rng.choice(("nightly", "weekly")), pool)
     if not w.outdated and not backup.path.exists() and rng.random() < 0.2:
@@ -32,7 +28,7 @@ def in_folder(w, rng, pool=None):
 
 
 def renewable(w, rng):
-    return rng.choice((in_pool, in_folder) if can_use_folders(w) else (in_pool,))(w, rng)
+    return rng.choice((in_pool, in_folder))(w, rng)
 
 
 @operation(POINTS, early=True)
@@ -48,24 +44,16 @@ def backup_to_second_pool(w, rng):
 
 @operation(POINTS, early=True)
 def backup_to_folder(w, rng):
-    if not can_use_folders(w):
-        return False
-    backup = in_folder(w, rng).make()
-    if w.outdated and not w.modern and w.tails():
-        # Release 0.3.0 keeps tails and pins nothing. That must open while the objects last.
-        w.machine.programs = w.setup.programs
-        backup.check()
-        w.machine.programs = w.setup.last
-        del w.backups[backup.name]
+    in_folder(w, rng).make()
     return True
 
 
-@operation(TAILS, modern=True)
+@operation(TAILS)
 def backup_references(w, rng):
     return in_folder(w, rng, w.pool).make()
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS)
 def renew_after_drop(w, rng):
     """A database is dropped and written again, and two renewals follow."""
 
@@ -108,7 +96,7 @@ def add_generations(w, rng, series, command, names):
     return True
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS)
 def generations_in_folder(w, rng):
     series = FolderBackup(w, "dated", w.pool if w.tails() and rng.random() < 0.5 else None)
 
@@ -123,7 +111,7 @@ def generations_in_folder(w, rng):
     return add_generations(w, rng, series, command, names)
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS)
 def generations_in_pool(w, rng):
     """Each call has its own series, as other operations forget and replace single backups."""
     series = PoolBackup(w, w.machine.path("dated").name, w.pool)
@@ -143,8 +131,7 @@ def backup_by_influxd(w, _rng):
 @operation(BACKUP, early=True)
 def restore(w, rng):
     backup = rng.choice(w.kept())
-    if w.modern:
-        backup.verify()
+    backup.verify()
     backup.check()
     return True
 
@@ -164,7 +151,7 @@ def go_back(w, rng):
     return True
 
 
-@operation(BACKUP, modern=True)
+@operation(BACKUP)
 def restore_from_influxdb2(w, rng):
     """The shards of a backup, as a directory or a backup of InfluxDB 2."""
     backup = rng.choice(w.kept())

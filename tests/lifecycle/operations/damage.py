@@ -132,7 +132,7 @@ def damage_backup(w, rng):
     refused = w.machine.run(*copy.restore_command(target), ok=(0, 1, 5)).returncode
     if not refused:
         compare("a damaged backup", export(w.machine, target), original.model.points)
-    elif w.modern:
+    else:
         w.machine.run("tsm-inspect", "verify", copy.path, ok=(5,))
         rescued = w.machine.path("rescued")
         w.machine.run(*copy.restore_command(rescued), "--skip-corrupt", ok=(5,))

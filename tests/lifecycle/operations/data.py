@@ -47,10 +47,7 @@ def store(w, db, rp, lines):
 
 
 def store_batch(w, db, rp, rng, store=store):
-    """Below level 3, as in release 0.3.0, a second day would make shards that overlap."""
-    if w.modern:
-        w.site.wait_for_level(3)
-    return store(w, db, rp, batch(rng, DAYS if w.modern else DAYS[:1]))
+    return store(w, db, rp, batch(rng, DAYS))
 
 
 @operation(early=True, cluster=True)
@@ -75,7 +72,7 @@ def write_wide(w, rng):
     return True
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS)
 def change_skipped_shards(w, rng):
     """Shards with the same series are skipped. Then one gains a series, and one loses its own."""
     db, rp = some_key(w, rng)[:2]
@@ -104,7 +101,7 @@ def overwrite(w, rng):
     return write_late(w, rng, some_key(w, rng))
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS)
 def load_csv(w, rng):
     """The measurement says which columns are tags, and that i has integers."""
     key = some_key(w, rng)
@@ -133,7 +130,7 @@ def load_csv(w, rng):
     return True
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS)
 def load_json_files(w, rng):
     """The files share their times, and only their names tell the hosts."""
     key = some_key(w, rng)
@@ -184,7 +181,7 @@ def delete(w, rng):
     )
 
 
-@operation(POINTS, modern=True, cluster=True)
+@operation(POINTS, cluster=True)
 def delete_in_policy(w, rng):
     key = some_key(w, rng)
     name = split_series(key.series)[0]
@@ -192,14 +189,13 @@ def delete_in_policy(w, rng):
     ensure(w, key.db, other)
     store(w, key.db, other, f'{key.series} s="stays" {key.time}\n')
     source = rng.choice((f'"{name}"', f"/^{name}$/"))
-    w.site.wait_for_level(3)
     w.site.query(f'DELETE FROM "{key.rp}".{source} WHERE time <= {key.time}', key.db)
     return w.model.remove(
         lambda k: k[:2] == key[:2] and k.time <= key.time and split_series(k.series)[0] == name
     )
 
 
-@operation(POINTS, modern=True, cluster=True)
+@operation(POINTS, cluster=True)
 def delete_rows(w, rng):
     """By a condition on fields, which most rows and some shards do not have."""
     key = some_key(w, rng)
@@ -224,7 +220,7 @@ def delete_rows(w, rng):
     return w.model.remove(lambda k: k._replace(field=None) in rows)
 
 
-@operation(POINTS, sites=SERVERS, modern=True, cluster=True)
+@operation(POINTS, sites=SERVERS, cluster=True)
 def correct_during_delete(w, rng):
     """Placeholders are deleted by their value, while a client replaces some of them."""
     key = some_key(w, rng)
@@ -242,7 +238,7 @@ def correct_during_delete(w, rng):
     return w.model.remove(lambda k: k in gone)
 
 
-@operation(POINTS, modern=True, cluster=True)
+@operation(POINTS, cluster=True)
 def drop_field(w, rng, store=store):
     """A field of its own comes back with another type, beside a value that it overwrites."""
     key = some_key(w, rng)
@@ -255,7 +251,6 @@ def drop_field(w, rng, store=store):
             lambda k: (k.db, k.field) == (key.db, field) and split_series(k.series)[0] == name
         )
 
-    w.site.wait_for_level(4)
     if field != "wrong":
         return drop(field)
     for value in ("1.5", '"text"'):
@@ -315,18 +310,17 @@ def alter_policy(w, rng):
     return store_batch(w, db, rp, rng)
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS)
 def widen_shards(w, rng):
     """A new shard for the rest of a week does not take the correction that follows."""
     key = some_key(w, rng)
     times = (max(week for week in WEEKS if week <= key.time) + 3 * DAY, key.time)
-    w.site.wait_for_level(3)
     w.site.query(f'ALTER RETENTION POLICY "{key.rp}" ON "{key.db}" SHARD DURATION 7d')
     lines = "".join(f'{key.series} s="wide" {t}\n' for t in dict.fromkeys(times))
     return store(w, key.db, key.rp, lines)
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS)
 def limit_writes(w, rng):
     """All points are beyond the past limit while it lasts. The future limit stays."""
     key = some_key(w, rng)
@@ -334,7 +328,6 @@ def limit_writes(w, rng):
     path = w.machine.path("lines")
     times = (key.time, time.time_ns() + 2 * DAY)
     path.write_text("".join(f'{key.series} s="rejected" {t}\n' for t in times), "utf-8")
-    w.site.wait_for_level(3)
     w.site.query(f"{alter} FUTURE LIMIT 1d PAST LIMIT 1d")
     w.machine.run("tsm-ingest", "-d", w.site.dir, "-b", key.db, "-p", key.rp, path, ok=(3,))
     w.site.query(f"{alter} PAST LIMIT 0s")
@@ -374,7 +367,7 @@ def compact(w, rng):
     return False
 
 
-@operation(modern=True)
+@operation()
 def align_blocks(w, rng):
     """A compaction cuts a block at a whole hour. A new database has no shard that ends there."""
     db, hour = "aligned", rng.choice(WEEKS) + 3600 * SECOND

@@ -22,7 +22,6 @@ def convert(w, directory, choice, *options):
 
 def prepare(w):
     w.had_dense = True
-    w.site.wait_for_level(4)
     w.age()
 
 
@@ -60,7 +59,7 @@ def go_back(w):
     wait_until_tsm(w.site.dirs)
 
 
-@operation(POINTS, modern=True, early=True)
+@operation(POINTS, early=True)
 def to_dense(w, rng):
     """All shards, or only one."""
     data.write(w, rng)
@@ -75,7 +74,7 @@ def to_dense(w, rng):
     return dense_files(w.site.dir)
 
 
-@operation(POINTS, modern=True, early=True)
+@operation(POINTS, early=True)
 def flush_dense(w, rng):
     """Only new files are dense, so shards have both formats."""
     key = data.some_key(w, rng)
@@ -88,13 +87,13 @@ def flush_dense(w, rng):
     return True
 
 
-@operation(DENSE, modern=True)
+@operation(DENSE)
 def to_tsm(w, _rng):
     go_back(w)
     return True
 
 
-@operation(POINTS, sites=SERVERS, modern=True, racy=True)
+@operation(POINTS, sites=SERVERS, racy=True)
 def crash_in_conversion(w, rng):
     """A daemon is killed between two requests of the command, or while it works on one."""
     choice = "none" if dense_files(w.site.dir) and rng.random() < 0.5 else "all"

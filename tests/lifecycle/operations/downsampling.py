@@ -25,7 +25,7 @@ def selected(function, texts):
     return {"min": min, "max": max}[function](texts, key=lambda t: json.loads(t.rstrip("iu")))
 
 
-@operation(POINTS, modern=True, cluster=True)
+@operation(POINTS, cluster=True)
 def downsample(w, rng):
     """One week by day. The field `changing` has other types in the weeks around it."""
     if not w.up_to_date:
@@ -52,7 +52,7 @@ def downsample(w, rng):
     return w.model.remove(lambda k: k.db == TARGET)
 
 
-@operation(sites=SERVERS, modern=True, cluster=True)
+@operation(sites=SERVERS, cluster=True)
 def roll_up_before_expiry(w, rng):
     """Points that no run of the rollup has seen expire. Their days must have their sums by then."""
     if not w.up_to_date:

@@ -20,7 +20,7 @@ from registry import POINTS, SERVERS, Need, operation
 from . import cluster_moves, data
 
 EDITED = Need(lambda w: w.edits, "rename_measurement")
-everywhere = operation(POINTS, modern=True, cluster=True)
+everywhere = operation(POINTS, cluster=True)
 
 
 def line_of(key, value):
@@ -45,7 +45,6 @@ class Subject:
     """A measurement with points. Its methods named like commands draw an edit that may stay."""
 
     def __init__(self, w, rng):
-        w.wait_for_inventory()
         self.w, self.rng, self.key = w, rng, data.some_key(w, rng)
         self.name, self.tags = split_series(self.key.series)
         in_database = sorted(key for key in w.model.points if key.db == self.key.db)
@@ -306,7 +305,7 @@ def delete_values(w, rng):
     return perform(w, rng, Subject.delete_values)
 
 
-@operation(EDITED, modern=True, cluster=True)
+@operation(EDITED, cluster=True)
 def undo_edit(w, rng):
     """Anything may have happened since the edit. Status 3 tells of newer values."""
     run = w.edits.pop()
@@ -314,7 +313,6 @@ def undo_edit(w, rng):
     untouched = after == w.model.points
     if not untouched and w.model.points.items().isdisjoint(after.items() ^ run.before.items()):
         return False  # see place()
-    w.wait_for_inventory()
     for policy in sorted({key[:2] for key in run.edit.moves(run.before)}):
         data.ensure(w, *policy)
     run.turn()
@@ -329,7 +327,7 @@ def edit_and_undo(w, rng):
     return undo_edit(w, rng)
 
 
-@operation(POINTS, modern=True, cluster=True, racy=True)
+@operation(POINTS, cluster=True, racy=True)
 def kill_edit(w, rng):
     """An edit or an undo is killed up to twice. It goes on, or the edit is taken back."""
     if not (run := edit_or_undo(w, rng)):
@@ -342,7 +340,7 @@ def kill_edit(w, rng):
     return any(killed)
 
 
-@operation(POINTS, sites=SERVERS, modern=True, cluster=True, racy=True)
+@operation(POINTS, sites=SERVERS, cluster=True, racy=True)
 def kill_server_in_edit(w, rng):
     """The request that is under way may or may not have been carried out."""
     if not (run := edit_or_undo(w, rng)):
@@ -462,7 +460,7 @@ def convert_back(run, written):
     return edit.apply(written)
 
 
-@operation(POINTS, modern=True, cluster=True, racy=True)
+@operation(POINTS, cluster=True, racy=True)
 def write_during_edit(w, rng):
     """At each time the result is that of the write before the edit, or of the write after it."""
     if not (run := edit_or_undo(w, rng, one_place=True)):
@@ -487,7 +485,7 @@ def write_during_edit(w, rng):
     return bool(written)
 
 
-@operation(POINTS, sites=SERVERS, modern=True, cluster=True, racy=True)
+@operation(POINTS, sites=SERVERS, cluster=True, racy=True)
 def edit_behind_writer(w, rng):
     """A writer of later points in the same series and shard does not disturb an edit."""
     run = Run(w, rng, rng.choice([kind for kind in KINDS if kind is not Subject.convert]))

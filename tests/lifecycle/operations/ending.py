@@ -10,7 +10,7 @@ from . import cluster_backup
 
 def forget_released(w):
     """As documented: a new leader does not know why the one before it took a tail away."""
-    rows = w.table("--waiting") if w.released_elsewhere and w.modern else []
+    rows = w.table("--waiting") if w.released_elsewhere else []
     missing = [(row[0], row[-1]) for row in rows if row[1] == "missing"]
     unexplained = {record for record, name in missing if name not in w.released_elsewhere}
     for record in sorted({record for record, _ in missing} - unexplained):

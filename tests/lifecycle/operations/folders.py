@@ -13,7 +13,7 @@ from . import data
 PARTS = ("meta", "data", "wal")
 
 
-@operation(POINTS, sites=("daemon",), modern=True)
+@operation(POINTS, sites=("daemon",))
 def scatter_folders(w, rng):
     """Some folders move, the daemon is killed, and they move back."""
     node, plain = w.site.leader, w.site.leader.options
@@ -36,11 +36,10 @@ def scatter_folders(w, rng):
     return True
 
 
-@operation(POINTS, sites=("daemon",), modern=True, disks=True)
+@operation(POINTS, sites=("daemon",), disks=True)
 def put_folders_back_after_kill(w, rng):
     """A copy of the directory takes it, as the pool is not put back."""
     node, plain = w.site.leader, w.site.leader.options
-    w.wait_for_inventory()
     if any(w.machine.other_disk.iterdir()):  # a copy would share the linked folders
         return False
     with w.site.stopped():
@@ -62,10 +61,9 @@ def put_folders_back_after_kill(w, rng):
     return True
 
 
-@operation(POINTS, sites=("daemon",), modern=True, disks=True)
+@operation(POINTS, sites=("daemon",), disks=True)
 def unpack_older_copy(w, rng):
     """An older copy over a newer directory is refused, until a repair keeps that copy."""
-    w.wait_for_inventory()
     if any(w.machine.other_disk.iterdir()):  # A copy would share the linked folders.
         return False
     with w.site.stopped():
@@ -89,10 +87,9 @@ def unpack_older_copy(w, rng):
     return True
 
 
-@operation(POINTS, sites=("daemon",), modern=True, disks=True)
+@operation(POINTS, sites=("daemon",), disks=True)
 def renew_copy(w, rng):
     """A newer copy over an older one opens rightly."""
-    w.wait_for_inventory()
     if any(w.machine.other_disk.iterdir()):  # A copy would share the linked folders.
         return False
     with w.site.stopped():

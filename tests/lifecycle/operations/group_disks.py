@@ -32,7 +32,6 @@ class Incident:
         self.unflushed = False  # members may have other files until the next flush
         self.noticed_at = 0.0  # by then a damaged inventory has been checked
         self.dropped = set()  # folders of shards that no longer exist
-        w.wait_for_inventory()
         self.make_files()
         followers = [node for node in self.group.nodes if node is not self.group.leader]
         self.victim = rng.choice((self.group.leader, rng.choice(followers)))

@@ -75,12 +75,12 @@ def conversion(w, rng):
     return dense.compact_command(w.site.dir, choice, "--cold", "0")
 
 
-@operation(POINTS, sites=SINGLE, modern=True, racy=True)
+@operation(POINTS, sites=SINGLE, racy=True)
 def kill_conversion(w, rng):
     return kill(w, rng, conversion(w, rng), 8)
 
 
-@operation(POINTS, modern=True, racy=True)
+@operation(POINTS, racy=True)
 def change_during_conversion(w, rng):
     """Without a daemon, writers are refused while the choice changes, and drops in a compaction."""
     command, changes = conversion(w, rng), CHANGES

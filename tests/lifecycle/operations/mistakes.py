@@ -46,7 +46,7 @@ def link_to_other_disk(w, rng):
 @operation(TAILS, sites=SINGLE)
 def data_not_mounted(w, rng):
     """The nightly commands run while a folder with evicted files is missing."""
-    earlier = (backup.renewable if w.modern else backup.in_pool)(w, rng).make()
+    earlier = backup.renewable(w, rng).make()
     with w.site.stopped():
         folder = (w.site.dir / rng.choice(sorted(w.tails())).parents[rng.randrange(3)]).resolve()
         w.machine.note(f"({folder} is not mounted)")

@@ -26,7 +26,7 @@ def selection(rng, key):
     )
 
 
-@operation(POINTS, modern=True, cluster=True)
+@operation(POINTS, cluster=True)
 def bring_back(w, rng):
     """After the backup, some points are deleted and one is corrected. The correction stays."""
     key = data.some_key(w, rng)

@@ -22,7 +22,6 @@ def restart(w, rng):
 @operation(POINTS, sites=SERVERS)
 def delete_beside_unflushed(w, rng):
     """Both databases have points in memory before and after a delete in one. Then a kill comes."""
-    w.wait_for_inventory()
     for db in DATABASES:
         data.ensure(w, db, "autogen")
         data.store_batch(w, db, "autogen", rng)
@@ -44,7 +43,7 @@ def change_leader(w, rng):
     return w.site.leader is heir
 
 
-@operation(POINTS, sites=SERVERS, modern=True)
+@operation(POINTS, sites=SERVERS)
 def limit_series(w, rng):
     """Series count wherever they are. One that several deletes have emptied may count, too."""
     key, name = data.some_key(w, rng), w.machine.path("limited").name

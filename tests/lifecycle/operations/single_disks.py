@@ -12,7 +12,6 @@ from . import backup, data, group_disks
 
 
 def make_files(w, rng):
-    w.wait_for_inventory()
     if w.had_influxd:
         # Until its changes are adopted, a lost file counts as removed by influxd (docs/damage.md).
         with w.site.stopped():
@@ -83,7 +82,6 @@ def accept_loss(w, rng):
 @operation(POINTS, sites=("daemon",), disks=True)
 def put_folders_back(w, rng):
     """A restore as with InfluxDB wins over raft/. A copy takes it, as the pool is not put back."""
-    w.wait_for_inventory()
     if any(w.machine.other_disk.iterdir()):  # a copy would share the linked folders
         return False
     with w.site.stopped():

@@ -49,11 +49,10 @@ def name_policy(w, key):
     w.model.remove(lambda k: k[:2] == key[:2] and k.time == key.time)
 
 
-@operation(POINTS, modern=True, cluster=True)
+@operation(POINTS, cluster=True)
 def delete_with_slips(w, rng):
     key = some_key(w, rng)
     store(w, key.db, key.rp, f'{key.series} s="goes" {key.time}\n')
-    w.site.wait_for_level(5)
     misspell(w, rng, key)
     repeat(w, rng, key)
     if w.scene.site not in CLUSTERS:

@@ -82,7 +82,7 @@ def fetch(w, rng):
     return True
 
 
-@operation(TAILS, modern=True)
+@operation(TAILS)
 def rewrite_evicted(w, rng):
     """Most points of evicted files are deleted, and the next eviction frees their space."""
     before = w.tails()
@@ -93,7 +93,7 @@ def rewrite_evicted(w, rng):
     return before - w.tails()
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS)
 def get_back(w, rng):
     """Evicted shards are dropped by mistake, and restored from what waits in the pool."""
     for holds in data.shards(w).values():  # the pool only gets files: a writer empties a WAL
@@ -112,7 +112,7 @@ def get_back(w, rng):
     return lost
 
 
-@operation(POINTS, TAILS, modern=True)
+@operation(POINTS, TAILS)
 def end_grace(w, rng):
     w.ship()
     while not (before := records(w)) and w.model.points:
@@ -139,7 +139,7 @@ def move_pool(w, rng):
     return True
 
 
-@operation(TAILS, modern=True)
+@operation(TAILS)
 def switch_pool(w, rng):
     """Evicted files go to another, empty pool. The first one keeps its backups."""
     first, w.pool = w.pool, w.new_pool()

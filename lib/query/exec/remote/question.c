@@ -17,8 +17,8 @@
 #include "base/banned.h"
 
 enum { VERSION = 3 };
-enum { ASK_FORMULAS = TSM_ASK_STATES + 1 }; /* states for an outer SELECT; 0.4.0 refuses them */
-/* Precedes an expression to which 0.5.0 would give other values, so that it refuses the request. */
+enum { ASK_FORMULAS = TSM_ASK_STATES + 1 }; /* states for an outer SELECT */
+/* Precedes some expressions, and is skipped. */
 enum { NEWER_EXPRESSION = TSM_EXPR_DATE_PART + 3 };
 /* 0.7.0 refuses these two: the kind of a call of sql_form.h, and the question for keys. */
 enum { SQL_CALL = NEWER_EXPRESSION + 1, ASK_BY_ROW = ASK_FORMULAS + 1 };
@@ -224,7 +224,6 @@ static void parts(struct packer *p, struct tsm_expr *e)
 /* Returns e, or a new tree. NULL stays NULL. */
 static struct tsm_expr *expression(struct packer *p, struct tsm_expr *e)
 {
-    /* 0.4.0 would take round(x, n) for null. It refuses this kind. */
     const unsigned newer_call = TSM_EXPR_DATE_PART + 2;
     uint64_t kind = !e ? 0 : tsm_expr_rounds_to_digits(e) ? newer_call : e->kind + 1u;
     kind = e && tsm_expr_has_sql_arguments(e) ? SQL_CALL : kind;
@@ -355,7 +354,7 @@ static void one_call(struct packer *p, struct tsm_call *c, struct tsm_run *r)
     c->known = flag(p, c->known);
     c->index = place(p, c->index, r->plan->nfields);
     c->percentile = real(p, c->percentile);
-    if (tsm_fold_has_moments(c->fn)) /* 0.4.0 sends 0 here, and ignores what it gets */
+    if (tsm_fold_has_moments(c->fn))
         r->no_moments = !flag(p, !r->no_moments);
     else
         c->n = (int64_t)number(p, (uint64_t)c->n, INT64_MAX);
@@ -421,7 +420,7 @@ static void meter(struct packer *p, struct tsm_run *r)
     m->when = expression(p, m->when);
     m->parts = (uint32_t)number(p, m->parts, (1U << TSM_DATE_PARTS) - 1);
     m->carry = flag(p, m->carry);
-    if (s->naux == 2) { /* 0.5.0 refuses both the column of weights and the duration */
+    if (s->naux == 2) { /* with a column of weights */
         m->hold = (int64_t)number(p, (uint64_t)m->hold, INT64_MAX);
         p->bad = p->bad || m->fn != TSM_FN_TIME_WEIGHTED_MEAN || s->aux[1].type != TSM_DATA_FLOAT ||
                  s->aux[1].index == SIZE_MAX;
@@ -464,7 +463,6 @@ static void formulas(struct packer *p, struct tsm_run *r)
         if (p->out && counts_booleans(x->expr))
             tsm_pack_number(p->out, NEWER_EXPRESSION);
         x->expr = expression(p, x->expr);
-        /* 0.6.0 would let unsigned operands wrap around. It refuses such a type. */
         uint64_t type = number(p, x->type + (x->signs ? TSM_TYPES : 0), 2 * TSM_TYPES - 1);
         x->type = (enum tsm_type)(type % TSM_TYPES);
         x->signs = type >= TSM_TYPES;
@@ -519,7 +517,7 @@ bool tsm_question_has_shortcuts(const struct tsm_run *r)
     return r->slimit;
 }
 
-bool tsm_question_is_recent(const struct tsm_run *r)
+static bool looks_back(const struct tsm_run *r)
 {
     for (size_t i = 0; i < r->shape->ncalls; i++) {
         const struct tsm_call *c = &r->shape->calls[i];
@@ -541,13 +539,12 @@ static void looking_back(struct packer *p, struct tsm_run *r)
         meter(p, r);
 }
 
-/* Only a question that needs this has it. So an older release answers all others, and refuses
- * it. */
+/* Only a question that needs these parts has them. */
 static void extensions(struct packer *p, struct tsm_run *r)
 {
     struct tsm_compiled *c = r->c;
     struct tsm_months *m = &c->months;
-    if (p->out ? !m->length && !c->carry && !tsm_question_is_recent(r) : p->in.p == p->in.end)
+    if (p->out ? !m->length && !c->carry && !looks_back(r) : p->in.p == p->in.end)
         return;
     c->carry = flag(p, c->carry);
     m->length = (int64_t)number(p, (uint64_t)m->length, TSM_MONTHS_MAX);
@@ -556,7 +553,7 @@ static void extensions(struct packer *p, struct tsm_run *r)
     m->zone = calendar(p, m->zone);
     p->bad = p->bad || m->shift < -m->length || m->shift > m->length ||
              (m->length && c->interval != m->length * TSM_MONTH);
-    if (p->out ? tsm_question_is_recent(r) : p->in.p != p->in.end)
+    if (p->out ? looks_back(r) : p->in.p != p->in.end)
         looking_back(p, r);
     if (p->out ? tsm_question_has_shortcuts(r) : p->in.p != p->in.end)
         r->slimit = (int64_t)number(p, (uint64_t)r->slimit, INT64_MAX);

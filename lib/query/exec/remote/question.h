@@ -27,8 +27,6 @@ int tsm_question_read(struct tsm_str bytes, struct tsm_query_ctx *q, enum tsm_qu
                       struct tsm_run **r, struct tsm_err *err);
 void tsm_question_free(struct tsm_run *r); /* NULL is allowed */
 
-/* Whether the question has parts that release 0.4.0 refuses. */
-bool tsm_question_is_recent(const struct tsm_run *r);
 /* Whether r->slimit or r->whole makes release 0.7.0 refuse it. */
 bool tsm_question_has_shortcuts(const struct tsm_run *r);
 

@@ -11,7 +11,6 @@
 #include "query/exec/window.h"
 
 #include "base/alloc.h"
-#include "influxql/extension.h"
 #include "meta/level.h"
 #include "query/expr/feature.h"
 #include "base/banned.h"
@@ -253,24 +252,6 @@ static int ask(const struct tsm_select_source *s, struct tsm_run *r, enum tsm_qu
     else if (unread && tsm_expr_feature(r->shape->condition).level >= TSM_LEVEL_SQL)
         code = tsm_err_set(err, TSM_EQUERY,
                            "CASE, COALESCE and IS NULL in WHERE need a release after 0.7.0 on all "
-                           "nodes that have the measurement: upgrade them");
-    else if (unread && r->c->meter && r->c->meter->hold)
-        code = tsm_err_set(err, TSM_EQUERY,
-                           "time_weighted_mean() with a duration needs a release after 0.5.0 on "
-                           "all nodes that have the measurement: upgrade them");
-    else if (unread && tsm_expr_feature(r->shape->condition).level >= TSM_LEVEL_EXPRESSIONS)
-        code = tsm_err_set(err, TSM_EQUERY,
-                           "least() and greatest() in WHERE need a release after 0.5.0 on all "
-                           "nodes that have the measurement: upgrade them");
-    else if (unread && (tsm_question_is_recent(r) ||
-                        tsm_expr_feature(r->shape->condition).level >= TSM_LEVEL_METERS))
-        code = tsm_err_set(err, TSM_EQUERY,
-                           "this query needs a release after 0.4.0 on all nodes that have the "
-                           "measurement: upgrade them");
-    else if (unread &&
-             (r->c->months.length || r->c->carry || tsm_expr_extension(r->shape->condition)))
-        code = tsm_err_set(err, TSM_EQUERY,
-                           "months, date_part() and fill(carry) need a release after 0.3.0 on all "
                            "nodes that have the measurement: upgrade them");
     tsm_buf_release(&question);
     tsm_free(k.columns);
