@@ -185,14 +185,12 @@ static int complete(const struct tsm_fs *fs, const char *dir, const struct tsm_m
     if (!m->nested)
         return place(fs, dir, m, dir, m, err);
     struct tsm_manifest stored = {0};
-    struct tsm_fs unguarded = *fs;
     char *inner = tsm_stored_dir(dir, true);
-    unguarded.symlink = NULL;
     int rc = tsm_nested_rename(m, &stored, err);
     if (rc == TSM_OK)
         rc = tsm_nested_make(fs, dir, err);
     if (rc == TSM_OK)
-        rc = place(&unguarded, dir, m, inner, &stored, err);
+        rc = place(fs, dir, m, inner, &stored, err);
     tsm_manifest_release(&stored);
     tsm_free(inner);
     return rc;

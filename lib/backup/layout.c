@@ -93,8 +93,6 @@ int tsm_layout_prepare(const struct tsm_fs *fs, const char *dir, const struct ts
         rc = prune(fs, &w, dir, "data", 3, err);
     if (rc == TSM_OK)
         rc = prune(fs, &w, dir, "wal", 3, err);
-    if (rc == TSM_OK && m->meta.dense)
-        rc = tsm_guard_set(fs, dir, err);
     if (rc == TSM_OK)
         rc = each_folder(fs, dir, m->files, m->n, tsm_data_make_shard, err);
     /* An empty shard without a folder would look like a disk that is not mounted. */

@@ -126,15 +126,6 @@ static int try_names(const struct tsm_fs *fs, const char *folder, const struct t
     return rc;
 }
 
-static int try_guard(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
-{
-    int e = fs->symlink(fs->ctx, TSM_GUARD_NAME, path);
-    if (tsm_name_is_refused(e))
-        return tsm_err_set(err, TSM_ELIMIT, "dense files need symbolic links");
-    return e ? tsm_err_sys(err, -e, "make the symbolic link %s", path)
-             : tsm_fs_remove(fs, path, err);
-}
-
 int tsm_nested_check_fit(const struct tsm_fs *fs, const char *folder, const struct tsm_meta *meta,
                          struct tsm_err *err)
 {
@@ -142,7 +133,7 @@ int tsm_nested_check_fit(const struct tsm_fs *fs, const char *folder, const stru
     size_t n;
     struct tsm_backup_file *shards = tsm_backup_shards(meta, &n);
     const char *trial = tsm_arena_printf(&a, "%s/trial", folder);
-    bool guarded = meta->dense && fs->symlink, doubt = guarded;
+    bool doubt = false;
     for (size_t i = 0; i < n && !doubt; i++) {
         struct tsm_backup_file f = tsm_stored_file(&a, true, shards[i]);
         doubt = !tsm_str_eq(f.db, shards[i].db) || !tsm_str_eq(f.rp, shards[i].rp);
@@ -150,8 +141,6 @@ int tsm_nested_check_fit(const struct tsm_fs *fs, const char *folder, const stru
     int rc = doubt ? tsm_fs_remove_tree(fs, trial, err) : TSM_OK;
     if (rc == TSM_OK && doubt)
         rc = try_names(fs, tsm_arena_printf(&a, "%s/names", trial), shards, n, &a, err);
-    if (rc == TSM_OK && guarded)
-        rc = try_guard(fs, tsm_arena_printf(&a, "%s/link", trial), err);
     int removed = doubt ? tsm_fs_remove_tree(fs, trial, rc == TSM_OK ? err : NULL) : TSM_OK;
     tsm_free(shards);
     tsm_arena_release(&a);

@@ -1,8 +1,8 @@
 /*
  * backup/nested.h: the nested layout of a backup folder. It is used if the file system refuses the
- * name of a database or policy, or the symbolic link that guards dense files.
+ * name of a database or policy.
  *
- * The data directory is then DIR/content, with escaped names and without the link. DIR/data and
+ * The data directory is then DIR/content, with escaped names. DIR/data and
  * DIR/meta/meta.db are text files, so that no program can open DIR as a data directory.
  */
 #ifndef TSM_BACKUP_NESTED_H
@@ -12,12 +12,12 @@
 
 #define TSM_NESTED "content"
 
-/* Tests in a subfolder of `folder` whether the file system accepts the names and the symbolic link
- * that the catalog needs. Returns TSM_ELIMIT, naming the obstacle, if not. */
+/* Tests in a subfolder of `folder` whether the file system accepts the names that the
+ * catalog needs. Returns TSM_ELIMIT, naming the obstacle, if not. */
 int tsm_nested_check_fit(const struct tsm_fs *fs, const char *folder, const struct tsm_meta *meta,
                          struct tsm_err *err);
 /* Returns TSM_ELIMIT if the file system of the restore target DIR (which need not exist) refuses
- * the names or the symbolic link that the catalog needs. Only a killed process leaves test files
+ * the names that the catalog needs. Only a killed process leaves test files
  * behind, in DIR/WORK, so the restore must tolerate that folder. */
 int tsm_nested_check_restore(const struct tsm_fs *fs, const char *dir, const char *work,
                              const struct tsm_meta *meta, struct tsm_err *err);

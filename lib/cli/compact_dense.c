@@ -114,8 +114,6 @@ int tsm_compact_begin_dense(struct tsm_compact *c, struct tsm_err *err)
         rc = check_room(c, err);
     if (rc == TSM_OK && c->dense != before)
         rc = tsm_dense_choose(&c->common, c->holder, c->stop, c->dense, err);
-    else if (rc == TSM_OK && c->dense > TSM_DENSE_NONE) /* a copy may lack the link */
-        rc = tsm_guard_set(c->fs, dir, err);
     return rc;
 }
 
@@ -123,8 +121,8 @@ void tsm_compact_end_dense(struct tsm_compact *c)
 {
     struct tsm_err err = {0};
     const char *dir = c->common.data;
-    if (c->dense > TSM_DENSE_NONE || c->keep_format || c->plan || c->dry_run ||
-        atomic_load(c->stop) || (c->dense == TSM_DENSE_OFF && !tsm_guard_is_set(c->fs, dir)))
+    if (c->dense != TSM_DENSE_NONE || c->keep_format || c->plan || c->dry_run ||
+        atomic_load(c->stop))
         return;
     int rc = tsm_guard_is_needless(c->fs, dir, &err);
     if (rc == TSM_OK)

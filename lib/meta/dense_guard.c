@@ -1,4 +1,4 @@
-/* meta/dense_guard.c: the link, and the search for dense files. */
+/* meta/dense_guard.c: the mark, and the search for dense files. */
 #include "meta/dense_guard.h"
 
 #include <errno.h>
@@ -136,61 +136,32 @@ bool tsm_guard_is_needed_by(const struct tsm_fs *fs, const char *path)
     return look_at_file(fs, path, name, true, NULL) == TSM_EEXISTS;
 }
 
-/* ---- the link -------------------------------------------------------------------------------- */
-
-static char *link_path(const char *dir)
-{
-    return tsm_asprintf("%s/data/" TSM_GUARD_NAME, dir);
-}
+/* ---- the mark -------------------------------------------------------------------------------- */
 
 bool tsm_guard_is_set(const struct tsm_fs *fs, const char *dir)
 {
+    char head[40]; /* has room for the seal and the mark */
+    char *path = tsm_asprintf("%s/meta/meta.db", dir);
+    int fd = fs->open(fs->ctx, path, O_RDONLY | O_NONBLOCK, 0);
+    ssize_t n = fd < 0 ? fd : fs->pread(fs->ctx, fd, head, sizeof head, 0);
+    if (fd >= 0)
+        fs->close(fs->ctx, fd);
+    tsm_free(path);
+    return n > 0 && memmem(head, (size_t)n, TSM_DENSE_MARK.p, TSM_DENSE_MARK.n);
+}
+
+void tsm_guard_remove_link(const struct tsm_fs *fs, const char *dir)
+{
     struct tsm_fs_stat st;
-    char *path = link_path(dir);
-    bool set = fs->symlink && fs->stat(fs->ctx, path, &st) == -ELOOP;
+    char *path = tsm_asprintf("%s/data/" TSM_GUARD_NAME, dir);
+    if (fs->stat(fs->ctx, path, &st) == -ELOOP)
+        (void)tsm_fs_remove(fs, path, NULL);
     tsm_free(path);
-    return set;
-}
-
-int tsm_guard_set(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
-{
-    if (!fs->symlink)
-        return TSM_OK;
-    /* A link that exists is synced too, as its maker may have been killed before it did that. */
-    bool exists = tsm_guard_is_set(fs, dir);
-    char *data = tsm_asprintf("%s/data", dir), *path = link_path(dir);
-    int rc = exists ? TSM_OK : tsm_fs_make_dirs(fs, data, err);
-    int e = rc == TSM_OK && !exists ? fs->symlink(fs->ctx, TSM_GUARD_NAME, path) : 0;
-    if (e < 0 && !tsm_guard_is_set(fs, dir))
-        rc = tsm_err_sys(err, -e, "make the symbolic link %s", path);
-    if (rc != TSM_OK && (e == -EPERM || e == -ENOTSUP || e == -ENOSYS))
-        rc = tsm_err_wrap(err, TSM_ELIMIT, "dense files need symbolic links");
-    if (rc == TSM_OK)
-        rc = tsm_fs_sync_dir(fs, data, err);
-    tsm_free(path);
-    tsm_free(data);
-    return rc;
-}
-
-int tsm_guard_lift(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
-{
-    int rc = tsm_guard_is_needless(fs, dir, err);
-    if (rc != TSM_OK)
-        return rc;
-    char *path = link_path(dir);
-    rc = tsm_fs_remove(fs, path, err);
-    if (rc == TSM_OK)
-        rc = tsm_guard_is_needless(fs, dir, err);
-    if (rc == TSM_OK)
-        rc = tsm_fs_sync_parent(fs, path, err);
-    tsm_free(path);
-    int again = rc == TSM_OK ? TSM_OK : tsm_guard_set(fs, dir, err);
-    return again == TSM_OK ? rc : again;
 }
 
 int tsm_guard_check(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
 {
-    if (!fs->symlink || tsm_guard_is_set(fs, dir))
+    if (tsm_guard_is_set(fs, dir))
         return TSM_OK;
     return tsm_err_set(err, TSM_ENOTFOUND, "%s: takes no dense files: see tsm-compact --dense",
                        dir);

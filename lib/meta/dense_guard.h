@@ -1,20 +1,19 @@
 /*
- * meta/dense_guard.h: keeps programs that do not know dense files out of a directory with them.
+ * meta/dense_guard.h: keeps influxd out of a directory with dense files.
  *
- * Such programs would set dense files aside as damaged, and serve the rest. So two things stop
- * them:
- * - meta.db has a mark that no protobuf parser accepts (meta/meta_db.h).
- * - DIR/data has a symbolic link that leads to itself. Old programs that go on without meta.db fail
- *   on it before they reach a shard. This also works where DIR/data is a mount point.
- *
- * tsm_meta_save() sets both, and lifts them when there is no dense file. Whoever writes a dense
- * file calls tsm_guard_check() when it is complete under its temporary name. Whoever lifts the
- * guard looks for such files after removing the link. So one of the two sees the other.
+ * It would set them aside as damaged, and serve the rest. So meta.db has a mark that no protobuf
+ * parser accepts (meta/meta_db.h). tsm_meta_save() lifts this guard only when there is no dense
+ * file. Whoever writes a dense file calls tsm_guard_check() when it is complete under its temporary
+ * name. Whoever lifts the guard looks for such files again afterwards. So one of the two sees the
+ * other.
  */
 #ifndef TSM_META_DENSE_GUARD_H
 #define TSM_META_DENSE_GUARD_H
 
 #include "sys/fs.h"
+
+/* Its first byte is the tag of field 0, which protobuf forbids. The choice follows as a digit. */
+#define TSM_DENSE_MARK TSM_STR("\0tsmkit dense files ")
 
 /* Which files a directory makes dense. The numbers are stored. */
 enum tsm_dense {
@@ -31,11 +30,10 @@ bool tsm_dense_parse(struct tsm_str name, enum tsm_dense *choice);
 /* The choice of a directory after `asked`. OFF only follows NONE, and NONE leaves OFF as it is. */
 enum tsm_dense tsm_dense_after(enum tsm_dense now, enum tsm_dense asked);
 
+/* Whether the file meta.db has the mark. */
 bool tsm_guard_is_set(const struct tsm_fs *fs, const char *dir);
-/* Makes the link, durably. It may be there already. */
-int tsm_guard_set(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
-/* Removes the link if tsm_guard_is_needless(). Else that error is returned, and the link stays. */
-int tsm_guard_lift(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* Removes the link TSM_GUARD_NAME if it is there. A link that stays is skipped by all readers. */
+void tsm_guard_remove_link(const struct tsm_fs *fs, const char *dir);
 /* TSM_EEXISTS names a dense file, which may be evicted, unfinished or damaged. After any other
  * error there may be one, too. */
 int tsm_guard_is_needless(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);

@@ -10,9 +10,7 @@
 #define TSM_META_POSITION "/raft-position"
 #define TSM_META_BYPASSED "/raft-bypassed"
 
-/* Saves the catalog like tsm_meta_save(), but succeeds even if it cannot create the link that keeps
- * influxd from opening a directory with files in tsmkit's dense format (meta/dense_guard.h).
- * Never writes the marker TSM_META_BYPASSED. */
+/* Saves the catalog like tsm_meta_save(), but never writes the marker TSM_META_BYPASSED. */
 int tsm_meta_save_agreed(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m,
                          struct tsm_err *err);
 /* Adds a shard to a shard group that has none, as a restore by InfluxDB may leave it. */

@@ -78,9 +78,6 @@ enum {
     PRIVILEGE_VALUE = 2,
 };
 
-/* Its first byte is the tag of field 0, which protobuf forbids. The choice follows as a digit. */
-#define DENSE_MARK TSM_STR("\0tsmkit dense files ")
-
 /* ---- decoding -------------------------------------------------------------------------------- */
 
 struct decoder {
@@ -487,7 +484,7 @@ static int check_seal(struct decoder *d, struct tsm_str *message)
     static const char first_of_influxd = DATA_TERM << 3 | TSM_PB_VARINT;
     struct tsm_str file = *message;
     struct tsm_buf seal = {0};
-    if (file.p[0] == first_of_influxd || tsm_str_starts(file, DENSE_MARK))
+    if (file.p[0] == first_of_influxd || tsm_str_starts(file, TSM_DENSE_MARK))
         return TSM_OK;
     put_seal(TSM_STR(""), &seal);
     size_t size = seal.len, tag = size - sizeof(uint64_t);
@@ -509,8 +506,8 @@ static int check_seal(struct decoder *d, struct tsm_str *message)
 
 static int take_mark(struct decoder *d, struct tsm_str *message)
 {
-    size_t n = DENSE_MARK.n;
-    if (!tsm_str_starts(*message, DENSE_MARK))
+    size_t n = TSM_DENSE_MARK.n;
+    if (!tsm_str_starts(*message, TSM_DENSE_MARK))
         return TSM_OK;
     if (message->n == n || message->p[n] <= '0' || message->p[n] >= '0' + TSM_DENSE_CHOICES)
         return corrupt(d, message->p, "file", "has a mark of a newer release");
@@ -684,7 +681,7 @@ static void encode_user(const struct tsm_user *u, struct tsm_buf *out)
 void tsm_meta_encode(const struct tsm_meta *m, struct tsm_buf *out)
 {
     if (m->dense) {
-        tsm_buf_str(out, DENSE_MARK);
+        tsm_buf_str(out, TSM_DENSE_MARK);
         tsm_buf_byte(out, (uint8_t)('0' + m->dense));
     }
     tsm_pb_put_varint(out, DATA_TERM, m->term);

@@ -13,8 +13,8 @@
  * file without a seal must be the tag of Term, as InfluxDB writes it. A file that begins with
  * neither is damaged.
  *
- * While a directory may have dense files, a mark stands before the message. influxd and older
- * releases cannot parse it, in the file or in a backup (meta/dense_guard.h).
+ * While a directory may have dense files, a mark stands before the message. influxd cannot
+ * parse it, in the file or in a backup (meta/dense_guard.h).
  */
 #ifndef TSM_META_DB_H
 #define TSM_META_DB_H

@@ -106,34 +106,38 @@ int tsm_meta_load(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, 
     return rc;
 }
 
-static int save(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, bool needs_link,
-                struct tsm_err *err)
+static int write_catalog(const struct tsm_fs *fs, const char *path, struct tsm_meta m,
+                         enum tsm_dense dense, struct tsm_err *err)
 {
-    struct tsm_buf path = {0}, bytes = {0};
+    struct tsm_buf bytes = {0};
+    m.index++;
+    m.dense = dense;
+    tsm_meta_encode_sealed(&m, &bytes);
+    int rc = tsm_fs_write_file(fs, path, tsm_buf_view(&bytes), err);
+    tsm_buf_release(&bytes);
+    return rc;
+}
+
+int tsm_meta_save_agreed(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m,
+                         struct tsm_err *err)
+{
+    struct tsm_buf path = {0};
     int rc = tsm_fs_make_dirs(fs, meta_path(dir, "", &path), err);
     if (rc == TSM_OK && !tsm_fs_exists(fs, meta_path(dir, "/meta.db", &path)))
         rc = tsm_fs_sync_way(fs, meta_path(dir, "", &path), err);
     /* A member of a group may still have dense files when the others have none, and it may go back
      * to an older meta.db for a while. So the guard goes by the files that are here. */
-    bool was_set = tsm_guard_is_set(fs, dir);
-    if (rc == TSM_OK && m->dense) {
-        rc = tsm_guard_set(fs, dir, err);
-        if (!needs_link && (rc == TSM_ELIMIT || rc == TSM_EEXISTS)) /* no retry would make it */
-            rc = TSM_OK;
-    }
+    bool ends = !m->dense && tsm_guard_is_set(fs, dir);
+    bool stays = ends && tsm_guard_is_needless(fs, dir, NULL) != TSM_OK;
+    const char *file = meta_path(dir, "/meta.db", &path);
+    if (rc == TSM_OK)
+        rc = write_catalog(fs, file, *m, stays ? TSM_DENSE_NONE : m->dense, err);
+    if (rc == TSM_OK && ends && !stays && tsm_guard_is_needless(fs, dir, NULL) != TSM_OK)
+        rc = write_catalog(fs, file, *m, TSM_DENSE_NONE, err);
     if (rc == TSM_OK) {
         m->index++;
-        struct tsm_meta stored = *m;
-        if (!m->dense && was_set && tsm_guard_lift(fs, dir, NULL) != TSM_OK)
-            stored.dense = TSM_DENSE_NONE;
-        tsm_meta_encode_sealed(&stored, &bytes);
-        rc = tsm_fs_write_file(fs, meta_path(dir, "/meta.db", &path), tsm_buf_view(&bytes), err);
-        if (rc)
-            m->index--;
-        if (rc && m->dense && !was_set) /* the link alone would let dense files in */
-            (void)tsm_guard_lift(fs, dir, NULL);
+        tsm_guard_remove_link(fs, dir);
     }
-    tsm_buf_release(&bytes);
     tsm_buf_release(&path);
     return rc;
 }
@@ -153,15 +157,7 @@ static int note_bypass(const struct tsm_fs *fs, const char *dir, struct tsm_err 
 int tsm_meta_save(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, struct tsm_err *err)
 {
     int rc = note_bypass(fs, dir, err);
-    if (rc != TSM_OK)
-        return rc;
-    return save(fs, dir, m, m->dense > TSM_DENSE_NONE, err); /* the way back is always open */
-}
-
-int tsm_meta_save_agreed(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m,
-                         struct tsm_err *err)
-{
-    return save(fs, dir, m, false, err);
+    return rc == TSM_OK ? tsm_meta_save_agreed(fs, dir, m, err) : rc;
 }
 
 bool tsm_meta_is_unsealed(const struct tsm_fs *fs, const char *dir)

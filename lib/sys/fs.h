@@ -86,8 +86,8 @@ struct tsm_fs {
     int (*syncfs)(void *ctx, int fd);
 };
 
-/* A link in DIR/data that leads to itself (meta/dense_guard.h). Whoever lists that folder must not
- * follow it: tsm_fs_is_foreign() knows it. */
+/* Releases 0.4.0 to 0.7.0 put this link, which leads to itself, into a DIR/data with dense files.
+ * Whoever lists that folder must not follow it: tsm_fs_is_foreign() knows it. */
 #define TSM_GUARD_NAME "dense-files-need-a-newer-tsmkit"
 
 extern const struct tsm_fs tsm_fs_posix;

@@ -73,8 +73,9 @@ def age_files(directory):
 
 
 def is_guarded(directory):
-    """Whether it has the link that keeps out programs which do not know dense files."""
-    return (directory / "data/dense-files-need-a-newer-tsmkit").is_symlink()
+    """Whether its meta.db has the mark that keeps influxd away from dense files."""
+    catalog = directory / "meta/meta.db"
+    return catalog.exists() and b"tsmkit dense files" in catalog.read_bytes()[:40]
 
 
 class Directory:

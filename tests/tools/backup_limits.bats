@@ -35,13 +35,11 @@ many_files() {
     usb tsm-cluster -d data backup saved
     run -0 usb tsm-cluster -d data backup saved
     [[ $output == *"0 copies"* ]]
-    run -1 tsm-query -d saved -b db 'SELECT count(x) FROM m'
-    [[ $output == *"read its folder 'content'"* ]]
-    has_all saved/content
+    has_all saved
     usb tsm-inspect verify saved
-    tsm-cluster restore saved one
+    usb tsm-cluster restore saved one
     has_all one
-    [ -L one/data/dense-files-need-a-newer-tsmkit ]
+    grep -qa 'tsmkit dense files' one/meta/meta.db
 }
 
 @test "a name that the disk refuses comes back by restore and repair, also from a remote backup" {
@@ -71,7 +69,7 @@ many_files() {
 
 @test "a restore that the disk cannot hold leaves nothing behind" {
     need_odd_disk
-    tsm-ingest -q -d data -b db --dense all <<<'m v=1 1'
+    tsm-ingest -q -d data -b a:b <<<'m v=1 1'
     mkdir disk second
     tsm-cluster -d data backup saved
     tsm-ship -d data --to "file://$PWD/second" --backup a
@@ -79,7 +77,7 @@ many_files() {
     tsm-cluster -H "http://127.0.0.1:$http" backup far
     refused() {
         run -1 usb "$@" "$to"
-        [[ $output == *"$to: dense files need symbolic links: restore to another"* ]]
+        [[ $output == *"$to: "*"refuses the name 'a:b'"*"restore to another"* ]]
         [ "$(find disk)" = disk ]
     }
     for to in disk disk/new/er/; do

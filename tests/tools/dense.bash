@@ -1,8 +1,6 @@
 # tests/tools/dense.bash: points, formats and the guard, for dense.bats and dense_group.bats.
 # shellcheck shell=bash disable=SC2034
 
-LINK=data/dense-files-need-a-newer-tsmkit
-
 # rows FIRST N: of three hosts, at irregular times. A shard has 6,048 rows. Only `unsigned` adds
 # the fifth type, which influxd does not have.
 rows() {
@@ -45,11 +43,11 @@ only_tsm() {
 }
 
 guarded() {
-    [ -L "$1/$LINK" ] && grep -qa 'tsmkit dense files' "$1/meta/meta.db"
+    grep -qa 'tsmkit dense files' "$1/meta/meta.db"
 }
 
 unguarded() {
-    [ ! -L "$1/$LINK" ] && [ -s "$1/meta/meta.db" ] && ! grep -qa 'dense files' "$1/meta/meta.db"
+    [ -s "$1/meta/meta.db" ] && ! grep -qa 'dense files' "$1/meta/meta.db"
 }
 
 # sums DIR: the names and contents in data/ and meta/. Locks only say who had them last.

@@ -636,19 +636,23 @@ influxd_is_refused() {
     served db | cmp all -
 }
 
-@test "a copy that has lost the link gets it again from each program that writes" {
+@test "the link that releases up to 0.7.0 made is skipped by readers, and removed by writers" {
+    local link=data/data/dense-files-need-a-newer-tsmkit
     dense
-    for command in compact 'rows 7000 1 | put' "ask 'CREATE DATABASE other'" \
+    [ ! -L $link ]
+    for command in 'rows 7000 1 | put' "ask 'CREATE DATABASE other'" \
         'start_raftd --backup-bind none'; do
         echo "$command"
-        rm "data/$LINK"
+        ln -s "${link##*/}" $link
+        tsm-inspect verify data
         eval "$command"
+        [ ! -L $link ]
         guarded data
     done
     only_dense data
 }
 
-@test "the guards stay while a file that may be dense has a damaged header" {
+@test "the guard stays while a file that may be dense has a damaged header" {
     rows 0 1000 | put --dense all
     ask 'SELECT * FROM m' >before
     printf X | dd of="$(find data/data -name '*.tsm')" conv=notrunc status=none

@@ -7,11 +7,6 @@ load node
 shard=node0/data/x/autogen/1
 wal=node0/wal/x/autogen/1
 
-without_symlinks() {
-    cc -shared -fPIC -o odd_disk.so "$root/tests/tools/odd_disk.c"
-    ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 LD_PRELOAD=$PWD/odd_disk.so NO_SYMLINKS=1 "$@"
-}
-
 @test "a shard group without a shard gets one, also in a replay" {
     mkdir -p node0/meta
     python3 - >node0/meta/meta.db <<'END'
@@ -29,25 +24,6 @@ END
     tsm-raftd --flush -d node0
     [ "$(values x)" = 5 ]
     [ -d node0/data/x/autogen/2 ]
-}
-
-@test "without symbolic links dense files are refused, and a choice made before stops nothing" {
-    ingest x 1
-    without_symlinks serve
-    run -1 tsm-compact -d node0 --dense all
-    [[ $output == *'need symbolic links'* ]]
-    stop 0
-    rm -r node0
-    serve --dense all
-    ingest x 2
-    crash 0
-    rm node0/data/dense-files-*
-    without_symlinks serve
-    health_has 0 'dense none'
-    stop 0
-    without_symlinks tsm-compact -d node0 --dense none
-    without_symlinks ingest x 3
-    [ "$(values x)" = 2,3 ]
 }
 
 @test "a replay of writes and deletes starts, whatever has become of their shard" {
@@ -167,13 +143,13 @@ has_logged() {
 }
 
 @test "a cause that /health withholds is logged, once" {
-    ingest x 1
-    tsm-compact -q -d node0 --dense all
     serve --auth
-    rm node0/data/dense-files-need-a-newer-tsmkit
-    health_has 0 'the log says more'
-    health_lacks 0 'symbolic link'
-    [ "$(grep -c 'health: .*symbolic link' log0)" = 1 ]
+    mkdir node0/raft/checkpoint.tmp
+    ingest x 1
+    run ! flush 0
+    wait_until health_has 0 'the log says more'
+    health_lacks 0 'snapshots fail'
+    [ "$(grep -c 'health: .*snapshots fail' log0)" = 1 ]
 }
 
 @test "shards that shared a folder on another disk are refused, until the daemon moves them" {

@@ -100,7 +100,6 @@ servers() {
     [[ $output == *"cannot tell 'A' from 'a'"* ]]
     run ! tsm-ingest -d disk/t -b b:c <<<'m v=1'
     [[ $output == *"does not allow the name 'b:c'"* ]]
-    run ! tsm-compact -d disk/t --dense all
-    [[ $output == *"dense files need symbolic links"* ]]
+    tsm-compact -d disk/t --dense all
     servers
 }

@@ -171,9 +171,9 @@ static struct power_node *find_node(struct power_disk *d, const char *path, int 
     if (!dir || !name[0])
         return dir;
     struct power_node *n = power_entries_get(&dir->now, name);
-    if (n && !n->loop)
+    if (n)
         return n;
-    *error = n ? -ELOOP : -ENOENT;
+    *error = -ENOENT;
     return NULL;
 }
 
@@ -326,8 +326,6 @@ static int power_open(void *ctx, const char *path, int flags, mode_t mode)
         return (int)leave(d, last, -ENOENT, "open %s", path);
     if (n && (flags & O_CREAT) && (flags & O_EXCL))
         return (int)leave(d, last, -EEXIST, "open %s", path);
-    if (n && n->loop)
-        return (int)leave(d, last, -ELOOP, "open %s", path);
     if (n && n->dir && (flags & O_ACCMODE) != O_RDONLY)
         return (int)leave(d, last, -EISDIR, "open %s", path);
     if (n && !n->dir && (flags & O_DIRECTORY))
@@ -664,25 +662,6 @@ static int power_mkdir(void *ctx, const char *path, mode_t mode)
     return (int)leave(d, last, e, "mkdir %s", path);
 }
 
-static int power_symlink(void *ctx, const char *target, const char *path)
-{
-    struct power_disk *d = ctx;
-    bool last;
-    char name[256];
-    int e = enter(d, TAKES_ROOM, &last);
-    struct power_node *dir = e ? NULL : find_parent(d, path, name, &e);
-    if (dir && strcmp(target, name) != 0) {
-        e = -EPERM;
-    } else if (dir && power_entries_get(&dir->now, name)) {
-        e = -EEXIST;
-    } else if (dir) {
-        struct power_node *n = node_new(d, false);
-        n->loop = true;
-        change(d, dir, NULL, name, n);
-    }
-    return (int)leave(d, last, e, "symlink %s", path);
-}
-
 static int power_list(void *ctx, const char *path, int (*each)(void *arg, const char *name),
                       void *arg)
 {
@@ -842,9 +821,4 @@ void power_disk_free(struct power_disk *d)
     pthread_mutex_destroy(&d->mutex);
     pthread_cond_destroy(&d->unlocked);
     tsm_free(d);
-}
-
-void power_disk_allow_loops(struct power_disk *d)
-{
-    d->fs.symlink = power_symlink;
 }

@@ -14,7 +14,7 @@
  * Locks hold between descriptors, as those of open file descriptions do. A mapping is a copy,
  * exactly as long as the file was, so that a sanitizer sees a read beyond it. A rename between
  * directories is durable at once. Any number of threads may use a disk. Paths are taken from the
- * root; there are no owners or modes, and no symbolic links without power_disk_allow_loops().
+ * root; there are no owners or modes, and no symbolic links.
  */
 #ifndef TESTS_POWER_FS_H
 #define TESTS_POWER_FS_H
@@ -57,9 +57,6 @@ bool power_disk_has_failed(const struct power_disk *d); /* the planned failure h
 /* Bytes that all files together may take; 0: no limit. */
 void power_disk_limit(struct power_disk *d, uint64_t bytes);
 uint64_t power_disk_used(const struct power_disk *d);
-
-/* From now on there are symbolic links. Each leads to itself, as the guard of dense files does. */
-void power_disk_allow_loops(struct power_disk *d);
 
 /* From now on fsync does nothing: for seeing that a test notices a loss. */
 void power_disk_lie(struct power_disk *d);

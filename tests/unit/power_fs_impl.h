@@ -39,7 +39,6 @@ struct power_node {
     int refs;
     uint64_t number;
     bool dir;
-    bool loop;       /* a symbolic link that leads to itself */
     bool unreadable; /* a file with a bad sector */
     int64_t mtime;
     struct power_handle *locked_by;

@@ -168,8 +168,6 @@ static void check_guard(struct run *r)
         rc = tsm_meta_load(r->fs, DIR, &m, &err);
     if (rc != TSM_OK)
         complain(r, "look for dense files", err.msg);
-    else if (found && !tsm_guard_is_set(r->fs, DIR))
-        complain(r, "a dense file", "the link is missing");
     else if (found && m.dense == TSM_DENSE_OFF)
         complain(r, "a dense file", "meta.db has no mark");
     r->figures->dense_lives += found;
@@ -564,7 +562,6 @@ bool power_run(const struct power_run_options *opt, struct power_run_figures *fi
     r->fs = power_disk_fs(r->disk);
     r->oracle = oracle_new();
     r->dense = opt->seed & 4; /* callers choose failures by the lower bits */
-    power_disk_allow_loops(r->disk);
     if (opt->lie)
         power_disk_lie(r->disk);
     for (int i = 0; i < opt->lives && !r->bad; i++)

@@ -3,6 +3,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <cmocka.h>
 
@@ -14,11 +16,23 @@
 
 static int lifts;
 
+static void save_choice(const char *dir, enum tsm_dense choice)
+{
+    struct tsm_meta m;
+    struct tsm_err err;
+    must(tsm_meta_load(&tsm_fs_posix, dir, &m, &err), &err);
+    m.dense = choice;
+    must(tsm_meta_save(&tsm_fs_posix, dir, &m, &err), &err);
+    tsm_meta_release(&m);
+}
+
 /* The way back ends just before a flush makes its file. */
 static int lift_and_open(void *ctx, const char *path, int flags, mode_t mode)
 {
-    if (!lifts && strstr(path, ".tsm.tmp"))
-        lifts += tsm_guard_lift(&tsm_fs_posix, temp_dir, NULL) == TSM_OK;
+    if (!lifts && strstr(path, ".tsm.tmp")) {
+        save_choice(temp_dir, TSM_DENSE_OFF);
+        lifts += !tsm_guard_is_set(&tsm_fs_posix, temp_dir);
+    }
     return tsm_fs_posix.open(ctx, path, flags, mode);
 }
 
@@ -90,7 +104,7 @@ static void test_a_member_takes_no_dense_file(void **state)
         .fs = fs, .dir = in_temp("member"), .wanted = &wanted, .fetch = send_file, .ctx = &content};
     assert_int_equal(tsm_exchange_gather(&x, &err), TSM_ENOTFOUND);
     assert_non_null(strstr(err.msg, "takes no dense files"));
-    must(tsm_guard_set(fs, x.dir, &err), &err);
+    save_choice(x.dir, TSM_DENSE_NONE);
     must(tsm_exchange_gather(&x, &err), &err);
     must(tsm_exchange_run(&x, &err), &err);
     assert_int_equal(count_files("member/" SHARD, ".tsm"), 1);
@@ -98,11 +112,41 @@ static void test_a_member_takes_no_dense_file(void **state)
     tsm_buf_release(&content);
 }
 
+static int catalog_writes;
+
+/* A dense file gets its name between the search and the writing of meta.db. */
+static int add_file_and_open(void *ctx, const char *path, int flags, mode_t mode)
+{
+    if (strstr(path, "meta.db") && flags & O_CREAT && !catalog_writes++)
+        assert_int_equal(rename(in_temp("aside"), in_temp(SHARD "/000000001-000000001.tsm")), 0);
+    return tsm_fs_posix.open(ctx, path, flags, mode);
+}
+
+static void test_a_late_file_keeps_the_guard(void **state)
+{
+    (void)state;
+    struct tsm_fs fs = tsm_fs_posix;
+    struct tsm_meta m;
+    struct tsm_err err;
+    struct tsm_engine *e = open_dense(&fs);
+    put(e, "db", "m v=1 1577836800000000000\n");
+    must(tsm_engine_sync(e, &err), &err);
+    tsm_engine_close(e);
+    assert_int_equal(rename(in_temp(SHARD "/000000001-000000001.tsm"), in_temp("aside")), 0);
+    must(tsm_meta_load(&fs, temp_dir, &m, &err), &err);
+    m.dense = TSM_DENSE_OFF;
+    fs.open = add_file_and_open;
+    must(tsm_meta_save(&fs, temp_dir, &m, &err), &err);
+    assert_true(catalog_writes && tsm_guard_is_set(&fs, temp_dir));
+    tsm_meta_release(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_flush_goes_on_as_tsm, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_a_member_takes_no_dense_file, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_a_late_file_keeps_the_guard, make_temp, remove_temp),
     };
     return cmocka_run_group_tests_name("dense_guard", tests, NULL, NULL);
 }

@@ -239,23 +239,6 @@ static void test_a_lying_disk_is_noticed(void **state)
     assert_in_range(noticed, 8, 10);
 }
 
-/* The link's maker was killed before it had synced the folder. */
-static void test_a_link_that_exists_is_made_durable(void **state)
-{
-    (void)state;
-    for (uint64_t seed = 0; seed < 50; seed++) {
-        struct power_disk *d = power_disk_new();
-        const struct tsm_fs *fs = power_disk_fs(d);
-        power_disk_allow_loops(d);
-        assert_int_equal(tsm_fs_make_dirs(fs, "/d/data", NULL), TSM_OK);
-        assert_int_equal(fs->symlink(fs->ctx, TSM_GUARD_NAME, "/d/data/" TSM_GUARD_NAME), 0);
-        assert_int_equal(tsm_guard_set(fs, "/d", NULL), TSM_OK);
-        power_disk_cut(d, seed);
-        assert_true(tsm_guard_is_set(power_disk_fs(d), "/d"));
-        power_disk_free(d);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -263,7 +246,6 @@ int main(void)
         cmocka_unit_test(test_rename_is_atomic),
         cmocka_unit_test(test_planned_cut),
         cmocka_unit_test(test_locks_and_room),
-        cmocka_unit_test(test_a_link_that_exists_is_made_durable),
         cmocka_unit_test(test_cuts),
         cmocka_unit_test(test_failures),
         cmocka_unit_test(test_a_lying_disk_is_noticed),

@@ -90,17 +90,6 @@ static void prepare_for_influxd(struct tsm_engine *e)
         e->warn(e->warn_ctx, err.msg);
 }
 
-/* A copy of the directory may lack the link. A daemon goes on without it, and writes TSM. */
-static int renew_guard(struct tsm_engine *e, struct tsm_err *err)
-{
-    struct tsm_err cause;
-    if (!e->daemon)
-        return tsm_guard_set(e->fs, e->dir, err);
-    if (tsm_guard_set(e->fs, e->dir, &cause) != TSM_OK)
-        tsm_engine_warn(e, cause.msg);
-    return TSM_OK;
-}
-
 static int move_home(void *engine, const struct tsm_misplaced *found, struct tsm_err *err)
 {
     struct tsm_engine *e = engine;
@@ -170,8 +159,8 @@ int tsm_engine_open(const struct tsm_fs *fs, const struct tsm_engine_options *op
         rc = tsm_meta_load(fs, e->dir, &e->meta, err);
     if (rc == TSM_OK && !e->daemon)
         rc = tsm_misplaced_refuse(fs, e->dir, &e->meta, err);
-    if (rc == TSM_OK && e->meta.dense && !e->dry_run)
-        rc = renew_guard(e, err);
+    if (rc == TSM_OK && !e->dry_run)
+        tsm_guard_remove_link(fs, e->dir);
     if (rc == TSM_OK && opt->database.n)
         rc = tsm_engine_choose_policy(e, opt->database, opt->rp, err);
     if (rc == TSM_OK)
