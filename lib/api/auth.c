@@ -441,10 +441,10 @@ bool tsm_call_need_admin(struct tsm_request *r)
     if (tsm_access_is_admin(tsm_call(r)->meta, r->user))
         return true;
     bool has_admin = tsm_access_has_admin(tsm_call(r)->meta);
-    tsm_request_error(r, TSM_HTTP_FORBIDDEN, "only an admin may do this%s",
-                      has_admin ? "" : ", and the first administrator has not been created yet");
     if (!has_admin)
         tsm_call_add_reason(r, TSM_REASON_NO_ADMIN);
+    tsm_request_error(r, TSM_HTTP_FORBIDDEN, "only an admin may do this%s",
+                      has_admin ? "" : ", and the first administrator has not been created yet");
     return false;
 }
 

@@ -335,7 +335,9 @@ void tsm_call_add_index(struct tsm_request *r)
 
 void tsm_call_add_reason(struct tsm_request *r, enum tsm_reason reason)
 {
-    tsm_request_header(r, TSM_REASON_HEADER, tsm_reason_name(reason));
+    if (!tsm_call(r)->has_reason)
+        tsm_request_header(r, TSM_REASON_HEADER, tsm_reason_name(reason));
+    tsm_call(r)->has_reason = true;
 }
 
 static bool is_in_way(struct tsm_request *r)
@@ -409,6 +411,7 @@ void tsm_call_error(struct tsm_request *r, struct tsm_str message)
     message = tsm_str(text, message.n);
     if (r->route && (r->route->needs & TSM_API_WRITES))
         mask_signal_words(r->status, text, message.n);
+    tsm_call_add_reason(r, tsm_reason_of_response(r->status, text));
     if (r->status != TSM_HTTP_UNAUTHORIZED)
         tsm_request_header(r, "X-Influxdb-Error",
                            tsm_str(message.p, message.n < ERROR_HEADER ? message.n : ERROR_HEADER));

@@ -99,10 +99,11 @@ struct tsm_api_call {
         *meta; /* as of the login, or of tsm_call_catch_up(); NULL: not asked for yet */
     struct tsm_query_control control;
     struct tsm_ticket ticket;
-    bool auth;      /* the server demands logins, by its own --auth or by that of others */
-    bool caught_up; /* this member has caught up with its group for this call */
-    bool unleased;  /* the copy of the catalog was too old when it began */
-    bool enrolled;  /* a node or proxy asks, by its credential */
+    bool auth;       /* the server demands logins, by its own --auth or by that of others */
+    bool caught_up;  /* this member has caught up with its group for this call */
+    bool unleased;   /* the copy of the catalog was too old when it began */
+    bool has_reason; /* the response names one */
+    bool enrolled;   /* a node or proxy asks, by its credential */
     /* Of a write (write.c): */
     bool has_room, parsed;
     uint64_t points;
@@ -157,7 +158,8 @@ int tsm_call_check_map(struct tsm_request *r, bool ask, struct tsm_err *err);
 void tsm_call_name_group(struct tsm_request *r, struct tsm_query_options *opt);
 /* In a group: says how new the answer is, in a header. */
 void tsm_call_add_index(struct tsm_request *r);
-/* Names the error of the response for our own clients. */
+/* Names the error of the response for our own clients. Call it before the error is set, which
+ * otherwise gets the reason of its status and message. */
 void tsm_call_add_reason(struct tsm_request *r, enum tsm_reason reason);
 /* The cause of a trouble may name any database. Returns NULL if the caller may read them all, else
  * the text to show in its place. */

@@ -82,9 +82,9 @@ static void run(struct tsm_request *r)
     if (tsm_call_gives_way(r, code)) {
         tsm_rows_writer_free(sink);
         tsm_output_release(&out);
-        tsm_request_failed(r, TSM_EBUSY, err.msg);
         if (code == TSM_EAWAY)
             tsm_call_add_reason(r, TSM_REASON_NO_POOL);
+        tsm_request_failed(r, TSM_EBUSY, err.msg);
         return;
     }
     code = tsm_rows_writer_finish(sink, code, 0, err.msg, &err);

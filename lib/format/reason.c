@@ -25,6 +25,15 @@ static const struct {
     [TSM_REASON_OTHER_GROUP] = {"other-group", 421, 421, ""},
     [TSM_REASON_NO_ROUTE] = {"no-route", 404, 404, ""},
     [TSM_REASON_NO_POOL] = {"no-pool", 503, 503, ": cannot be read from "},
+    [TSM_REASON_BAD_REQUEST] = {"bad-request", 0, 0, ""},
+    [TSM_REASON_GROUP_AWAY] = {"group-away", 0, 0, ""},
+    [TSM_REASON_INCOMPLETE] = {"incomplete", 0, 0, ""},
+    [TSM_REASON_SKIPPED] = {"skipped", 0, 0, ""},
+    [TSM_REASON_OTHER_TYPE] = {"other-type", 0, 0, ""},
+    [TSM_REASON_ROWS_CHANGED] = {"rows-changed", 0, 0, ""},
+    [TSM_REASON_NO_LOGIN] = {"no-login", 0, 0, ""},
+    [TSM_REASON_EXISTENCE] = {"existence", 0, 0, ""},
+    [TSM_REASON_UNFINISHED] = {"unfinished", 0, 0, ""},
 };
 
 /* The first row that fits counts. Messages quote names, so `words` must begin the message, or with
@@ -103,7 +112,7 @@ enum tsm_reason tsm_reason_of(struct tsm_str name, long status, struct tsm_str m
 {
     for (size_t i = 1; i < sizeof reasons / sizeof *reasons; i++) {
         const char *words = reasons[i].words;
-        bool matches = (status == reasons[i].status || status == reasons[i].or_status) &&
+        bool matches = status && (status == reasons[i].status || status == reasons[i].or_status) &&
                        (!*words ||
                         (message.n && memmem(message.p, message.n, words, strlen(words))));
         if (name.n ? tsm_str_eq(name, tsm_str_of(reasons[i].name)) : matches)
@@ -121,6 +130,16 @@ enum tsm_reason tsm_reason_of_text(const char *message)
             return p->reason;
     }
     return TSM_REASON_NONE;
+}
+
+enum tsm_reason tsm_reason_of_response(long status, const char *message)
+{
+    enum tsm_reason reason = tsm_reason_of(TSM_STR(""), status, tsm_str_of(message));
+    if (reason != TSM_REASON_NONE)
+        return reason;
+    /* A client acts on a reason that belongs to a status, so it is not sent with another one. */
+    reason = tsm_reason_of_text(message);
+    return reasons[reason].status ? TSM_REASON_NONE : reason;
 }
 
 struct tsm_str tsm_reason_detail(enum tsm_reason reason, const char *message)

@@ -1,7 +1,7 @@
 /*
  * format/reason.h: what callers need to know of an error or a warning beyond its code. A reason is
- * set where the error arises. Servers name some in a header (docs/format/node-requests.md). Other
- * errors arrive as text; their messages are searched, and only here.
+ * set where the error arises. Servers send its name with each error (docs/format/node-requests.md).
+ * influxd and release 0.7.0 send most errors as text; their messages are searched, and only here.
  */
 #ifndef TSM_FORMAT_REASON_H
 #define TSM_FORMAT_REASON_H
@@ -29,7 +29,7 @@ enum tsm_reason {
     TSM_REASON_OTHER_GROUP,  /* The request is meant for another group (meta/addressee.h). */
     TSM_REASON_NO_ROUTE,
     TSM_REASON_NO_POOL, /* This member cannot read an evicted file; another one may. */
-    /* The following have no name in the header. */
+    /* The following belong to no HTTP status. */
     TSM_REASON_BAD_REQUEST,  /* Another node's query request cannot be decoded. */
     TSM_REASON_GROUP_AWAY,   /* A group of the cluster cannot be asked now. */
     TSM_REASON_INCOMPLETE,   /* A shard lacks files. */
@@ -57,6 +57,8 @@ struct tsm_str tsm_reason_name(enum tsm_reason reason);
 enum tsm_reason tsm_reason_of(struct tsm_str name, long status, struct tsm_str message);
 /* Classifies an error or a warning that has arrived as text. */
 enum tsm_reason tsm_reason_of_text(const char *message);
+/* The reason that a server names in an error response, if its handler has named none. */
+enum tsm_reason tsm_reason_of_response(long status, const char *message);
 /* The name or cause that follows the words of `reason` in a message; empty if it lacks them. */
 struct tsm_str tsm_reason_detail(enum tsm_reason reason, const char *message);
 /* The error of an incomplete shard tells the user, and a proxy, when its time range ends. */

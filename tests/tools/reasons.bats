@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# tests/tools/reasons.bats: errors that our own clients act on are named in X-Tsm-Reason.
+# tests/tools/reasons.bats: errors are named in X-Tsm-Reason.
 bats_require_minimum_version 1.5.0
 load nodes
 
@@ -20,6 +20,14 @@ because() {
         because other 400 "$n" 'write?db=x' -d 'm points\ beyond\ retention\ policy=true'
         grep -q 'points beyond retention policy' body
     done
+}
+
+@test "an error whose handler names no reason gets one, also in a rows stream" {
+    start_node 0
+    must 0 'CREATE DATABASE x'
+    because other 400 0 query -d 'q=SELECT'
+    gives 200 0 query -H 'Accept: application/x-tsm-rows' -d 'q=DROP USER nobody'
+    grep -a 'user not found.existence' body
 }
 
 @test "a node without users says that it has no administrator" {

@@ -169,7 +169,14 @@ static int write_message(struct tsm_sink *s, struct tsm_warning note, struct tsm
     size_t at = begin_frame(w, 'm');
     tsm_pack_text(&w->out->buf, tsm_str_of(note.level));
     tsm_pack_text(&w->out->buf, tsm_str_of(note.text));
+    tsm_pack_text(&w->out->buf, tsm_reason_name(note.reason));
     return end_frame(w, at, err);
+}
+
+static void put_reason(struct rows_writer *w, const char *error)
+{
+    if (error && *error)
+        tsm_pack_text(&w->out->buf, tsm_reason_name(tsm_reason_of_text(error)));
 }
 
 static int write_statement_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
@@ -178,6 +185,7 @@ static int write_statement_end(struct tsm_sink *s, const char *error, struct tsm
     size_t at = begin_frame(w, 'q');
     tsm_buf_byte(&w->out->buf, error != NULL);
     tsm_pack_text(&w->out->buf, tsm_str_of(error));
+    put_reason(w, error);
     return end_frame(w, at, err);
 }
 
@@ -199,6 +207,7 @@ int tsm_rows_writer_finish(struct tsm_sink *s, int code, uint64_t rows, const ch
     tsm_buf_byte(&w->out->buf, (uint8_t)-code);
     tsm_pack_number(&w->out->buf, rows);
     tsm_pack_text(&w->out->buf, tsm_str_of(message));
+    put_reason(w, message);
     int rc = end_frame(w, at, err);
     tsm_rows_writer_free(s);
     return rc;
@@ -363,6 +372,15 @@ static int take_rows(struct tsm_rows_reader *r, struct tsm_unpacker *c, struct t
     return r->sink->rows(r->sink, &(struct tsm_rows){(size_t)n, columns}, err);
 }
 
+/* Release 0.7.0 names no reason after a message. */
+static enum tsm_reason take_reason(struct tsm_unpacker *c, const char *message)
+{
+    struct tsm_str name;
+    enum tsm_reason reason = tsm_unpack_text(c, &name) ? tsm_reason_of(name, 0, TSM_STR(""))
+                                                       : TSM_REASON_NONE;
+    return reason != TSM_REASON_NONE ? reason : tsm_reason_of_text(message);
+}
+
 static int take_message(struct tsm_rows_reader *r, struct tsm_unpacker *c, struct tsm_err *err)
 {
     struct tsm_str level, text;
@@ -370,7 +388,7 @@ static int take_message(struct tsm_rows_reader *r, struct tsm_unpacker *c, struc
         return bad(err, "a message is damaged");
     tsm_arena_release(&r->cells);
     const char *words = tsm_arena_str(&r->cells, text).p;
-    struct tsm_warning w = {tsm_arena_str(&r->cells, level).p, words, tsm_reason_of_text(words)};
+    struct tsm_warning w = {tsm_arena_str(&r->cells, level).p, words, take_reason(c, words)};
     return r->divert && r->divert(r->divert_ctx, w) ? TSM_OK : tsm_sink_message(r->sink, w, err);
 }
 
@@ -399,7 +417,7 @@ static int take_end(struct tsm_rows_reader *r, struct tsm_unpacker *c, struct ts
     r->code = -(int)code;
     if (r->code != TSM_OK)
         tsm_err_set(&r->err, r->code, "%.*s", (int)(text.n < 1000 ? text.n : 1000), text.p);
-    r->err.reason = (int)tsm_reason_of_text(r->err.msg);
+    r->err.reason = (int)take_reason(c, r->err.msg);
     return TSM_OK;
 }
 

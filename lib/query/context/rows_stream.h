@@ -12,11 +12,12 @@
  *                         values: 8 bytes little-endian, a byte (boolean), or n lengths of 4 bytes
  *                         and the strings
  *   's' series_end
- *   'm' message           level text
- *   'q' statement_end     has error(1) error
- *   'E' end               code(1, negated) rows message
+ *   'm' message           level text [reason]
+ *   'q' statement_end     has error(1) error [reason]
+ *   'E' end               code(1, negated) rows message [reason]
  *
- * Numbers without a width are varints. A text is its length and its bytes.
+ * Numbers without a width are varints. A text is its length and its bytes. A reason is a text, its
+ * name in format/reason.c.
  */
 #ifndef TSM_QUERY_ROWS_STREAM_H
 #define TSM_QUERY_ROWS_STREAM_H
