@@ -74,15 +74,14 @@ bool tsm_files_answer_content(struct tsm_files *f, struct tsm_str question,
     const struct tsm_meta *m;
     uint64_t numbers[3] = {0};
     size_t n;
-    if ((!tsm_question_parse(question, "bytes", numbers, 2) &&
-         !tsm_question_parse(question, "bytes", numbers, 3)) ||
+    if (!tsm_question_parse(question, "bytes", numbers, 3) ||
         tsm_engine_meta(f->node->engine, &m, NULL) != TSM_OK)
         return false;
     struct request r = {
         .digest = numbers[0], .size = numbers[1], .shard = numbers[2], .answer = answer};
     struct tsm_backup_file *shards = tsm_backup_shards(m, &n);
     for (size_t i = n; !r.found && i-- > 0;)
-        if (!r.shard || shards[i].shard == r.shard)
+        if (shards[i].shard == r.shard)
             search_shard(f, &shards[i], &r);
     tsm_free(shards);
     tsm_meta_unref(m);
