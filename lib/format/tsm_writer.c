@@ -361,8 +361,7 @@ static uint64_t tail_size(const struct tsm_writer *w)
     uint64_t n = w->origins.len + tsm_spool_size(&w->index);
     if (w->summarized)
         n += section_size(tsm_spool_size(&w->summaries));
-    n += section_size(tsm_key_list_size(w->all.nkeys)) + series;
-    return n;
+    return n + section_size(tsm_key_list_size(w->all.nkeys)) + series;
 }
 
 uint64_t tsm_writer_size(const struct tsm_writer *w)

@@ -215,7 +215,7 @@ static void bytes_that_are_no_entry_are_refused(void **state)
     parse("m,t=a f=1.5 10\n", &points);
     uint8_t *p = encode(&points, 0, 1, &len);
     assert_false(is_refused(p, len, &err));
-    for (size_t n = 0; n < len; n++)
+    for (size_t n = 0; n < 8 + tsm_get_be32(p + 4); n++) /* the padding may be missing */
         assert_true(is_refused(p, n, &err));
     static const struct {
         size_t at;

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "faulty_fs.h"
+#include "format/key_list.h"
 #include "format/series_key.h"
 #include "temp_dir.h"
 #include "tsm_content.h"
@@ -159,12 +160,11 @@ static void a_full_file_takes_no_more(void **state)
         assert_int_equal(tsm_writer_block(w, key, TSM_FLOAT, 1, 1, block, sizeof block, &err),
                          TSM_OK);
         assert_false(tsm_writer_fits(w, key, taken));
-        uint64_t size = tsm_writer_size(w);
-        assert_int_equal(tsm_writer_block(w, next, TSM_FLOAT, 1, 1, block, sizeof block, &err),
-                         TSM_OK);
-        size = 2 * tsm_writer_size(w) - size; /* with another block of such a key */
+        /* With a block of another key, its entry in the index, and that in the list of keys. */
+        uint64_t size = tsm_writer_size(w) + taken + (5 + next.n + TSM_ENTRY_SIZE) +
+                        (TSM_KEY_PLACE + TSM_KEY_DIGEST + next.n);
         tsm_writer_limit_size(w, size + room - 1);
-        assert_int_equal(tsm_writer_fits(w, TSM_STR("longer yet"), taken), room > 0);
+        assert_int_equal(tsm_writer_fits(w, next, taken), room > 0);
         tsm_writer_abandon(w);
     }
     assert_int_equal(tsm_writer_open(&tsm_fs_posix, path, &w, &err), TSM_OK);
