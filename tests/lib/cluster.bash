@@ -24,3 +24,43 @@ start_cluster() {
 cluster() {
     tsm-cluster -H "$(url 0)" "$@"
 }
+
+# start_mixed_group OPTION…: node 2 runs the release in $old, and node 0 leads. The old node
+# must found the group: new ones would raise the feature version, and then it could not join.
+start_mixed_group() {
+    PATH=$old:$PATH spawn_member 2 "$@"
+    spawn_member 0 "$@" --join "$(raft 2)"
+    spawn_member 1 "$@" --join "$(raft 2)"
+    formed
+    retry cluster lead "$(raft 0)"
+    formed
+}
+
+# Node 0 has the map and no points. Group 1 has nodes 1, 3 and 4. 2 is a proxy, and 5 a store.
+start_all() {
+    take_ports 8
+    export TSM_USER=ann TSM_PASSWORD=sesame
+    login=ann:sesame
+    head -c 32 /dev/urandom | base64 >key
+    launch 5 tsm-raftd -d node5 --role store --cluster-key key
+    node_options+=(--auth --map "$(url 0)" --election-timeout 3s)
+    spawn_member 0 --role meta
+    wait_until listens 0
+    retry tsm-query -d node0 "CREATE USER ann WITH PASSWORD 'sesame' WITH ALL PRIVILEGES"
+    members='1 3 4' start_group
+    start_proxy 2 --auth
+    ready 2 --groups 1 --voters 3
+    must 2 'CREATE DATABASE x'
+}
+
+# A node, a proxy in front of an influxd, and a store.
+start_three() {
+    # shellcheck disable=SC2034 # for start_influxd
+    port=${ports[3]} http=${ports[4]}
+    start_node 0 "$@"
+    ready 0
+    launch 2 tsm-raftd --role store -d node2 "$@"
+    launch 1 tsm-proxy -d node1 --backend "$(url 4)" "$@"
+    start_influxd
+    wait_until gives 200 1 "$READ"
+}

@@ -44,3 +44,9 @@ kill_service() {
     kill -9 "$(<pid)"
     wait_until eval '! systemctl is-active influxdb'
 }
+
+start_service() {
+    systemctl daemon-reload
+    systemctl start influxdb
+    wait_until curl -sf "$(url 0)/ping"
+}

@@ -86,3 +86,19 @@ all_applied() {
             >/dev/null || return
     done
 }
+
+# start_scrubbing: each member finds its damage before it meets the others.
+start_scrubbing() {
+    local n
+    for n in 0 1 2; do
+        spawn_member $n --compact-interval 0s --scrub-interval 1s
+        wait_until grep -q 'damage: ' "log$n"
+        kill -STOP "${pids[n]}"
+    done
+    kill -CONT "${pids[@]}"
+}
+
+start_certified() {
+    spawn_member "$1" --raft-tls-certificate "m$1.pem" --raft-tls-key "m$1.key" \
+        --raft-tls-ca ca.pem "${@:2}"
+}

@@ -1,10 +1,10 @@
 #!/usr/bin/env bats
 # tests/tools/alignment.bats: compactions end blocks at round times, where that costs little. The
 # pool is removed after an eviction, so a query succeeds only if summaries answer it.
-# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; see s3/store.bash
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; see s3_store.bash
 bats_require_minimum_version 1.5.0
-load s3/store
-load influxd
+load ../lib/s3_store
+load ../lib/influxd
 
 setup() {
     prepare

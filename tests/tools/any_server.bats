@@ -8,23 +8,6 @@ via() {
     tsm-cluster -H "$host" "$@"
 }
 
-# Node 0 has the map and no points. Group 1 has nodes 1, 3 and 4. 2 is a proxy, and 5 a store.
-start_all() {
-    take_ports 8
-    export TSM_USER=ann TSM_PASSWORD=sesame
-    login=ann:sesame
-    head -c 32 /dev/urandom | base64 >key
-    launch 5 tsm-raftd -d node5 --role store --cluster-key key
-    node_options+=(--auth --map "$(url 0)" --election-timeout 3s)
-    spawn_member 0 --role meta
-    wait_until listens 0
-    retry tsm-query -d node0 "CREATE USER ann WITH PASSWORD 'sesame' WITH ALL PRIVILEGES"
-    members='1 3 4' start_group
-    start_proxy 2 --auth
-    ready 2 --groups 1 --voters 3
-    must 2 'CREATE DATABASE x'
-}
-
 # Each row is a command, with a check of its effect. Node 6 is a new group, with the number $g.
 ROWS=(
     'wait --groups 2'

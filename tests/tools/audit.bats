@@ -93,7 +93,7 @@ foresees() {
 }
 
 @test "the dry run changes nothing on influxd" {
-    load influxd
+    load ../lib/influxd
     http=${ports[0]} port=${ports[1]}
     start_influxd
     must 0 'CREATE DATABASE x'

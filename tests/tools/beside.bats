@@ -3,8 +3,8 @@
 # (both_ways.bash) do not reach: the same commands on twin directories, servers, options without effect.
 # shellcheck disable=SC2016,SC2154 # lines for other shells; bats sets stderr, and prepare http
 bats_require_minimum_version 1.5.0
-load s3/store
-load influxd
+load ../lib/s3_store
+load ../lib/influxd
 
 setup() {
     prepare

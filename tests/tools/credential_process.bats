@@ -3,8 +3,8 @@
 # shellcheck disable=SC2016,SC2030,SC2031,SC2154 # each test is a process; prepare sets the ports
 bats_require_minimum_version 1.5.0
 
-load s3/store
-load s3/mock
+load ../lib/s3_store
+load ../lib/s3_mock
 
 # use_command LINE: `./issue NAME` prints the key NAME1, then NAME2, each valid for an hour.
 use_command() {

@@ -3,8 +3,8 @@
 # and the guard against programs that do not know them.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; bats sets stderr
 bats_require_minimum_version 1.5.0
-load s3/store
-load influxd
+load ../lib/s3_store
+load ../lib/influxd
 load dense
 
 setup() {

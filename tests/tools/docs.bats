@@ -4,7 +4,7 @@
 # shellcheck disable=SC2030,SC2031,SC2154 # each test has its own pids; prepare sets root and ports
 # shellcheck disable=SC2016 # backquotes are Markdown's
 bats_require_minimum_version 1.5.0
-load s3/store
+load ../lib/s3_store
 
 setup() {
     prepare

@@ -3,7 +3,7 @@
 # shellcheck disable=SC2154,SC2030,SC2031 # tests/lib has the variables
 bats_require_minimum_version 1.5.0
 load ../lib/cluster
-load influxd
+load ../lib/influxd
 
 USERS="CREATE USER boss WITH PASSWORD 'p' WITH ALL PRIVILEGES; CREATE USER guest WITH PASSWORD 'p'"
 READ='query?q=SHOW+DATABASES'
@@ -17,18 +17,6 @@ setup() {
 page_sees() {
     gives 200 "${@:2}" -D head -H "Origin: $1" || return 2
     grep -i '^access-control-' head
-}
-
-# A node, a proxy in front of an influxd, and a store.
-start_three() {
-    # shellcheck disable=SC2034 # for start_influxd
-    port=${ports[3]} http=${ports[4]}
-    start_node 0 "$@"
-    ready 0
-    launch 2 tsm-raftd --role store -d node2 "$@"
-    launch 1 tsm-proxy -d node1 --backend "$(url 4)" "$@"
-    start_influxd
-    wait_until gives 200 1 "$READ"
 }
 
 @test "only listed pages see answers, and others' servers can still read" {

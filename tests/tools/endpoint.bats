@@ -2,7 +2,7 @@
 # tests/tools/endpoint.bats: endpoint_url of a profile. Each test has a network with only loopback.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test is a process; prepare sets root
 bats_require_minimum_version 1.5.0
-load s3/store
+load ../lib/s3_store
 
 A=http://127.0.0.1:9001 B=http://127.0.0.1:9002
 

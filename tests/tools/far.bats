@@ -1,9 +1,10 @@
 #!/usr/bin/env bats
 # tests/tools/far.bats: what queries on evicted files ask of a bucket: bytes, requests, and requests
 # at a time. A relay counts them. All answers are compared with those of the same files on disk.
-# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; see s3/store.bash
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; see s3_store.bash
 bats_require_minimum_version 1.5.0
-load s3/store
+load ../lib/s3_store
+load ../lib/influxd
 
 RANGE="time >= '2021-01-04' AND time < '2021-06-01'"
 
@@ -11,14 +12,6 @@ setup() {
     prepare
     start_store
     start_counting
-}
-
-start_counting() {
-    python3 "$root/tests/tools/s3/distance.py" "$relay" "$port" 0 >relay.log 2>&1 3>&- &
-    counter=$!
-    pids+=("$counter")
-    export AWS_ENDPOINT_URL=http://127.0.0.1:$relay
-    wait_until curl -sf "$AWS_ENDPOINT_URL/~counts"
 }
 
 # evict SHARDS HOSTS ROWS: so many rows of each host in each shard, in `here` and evicted in `far`.
@@ -54,15 +47,8 @@ same() {
     cmp expected got
 }
 
-start_daemon() {
-    tsm-raftd -d far --bind "127.0.0.1:$http" "$@" 2>log 3>&- &
-    daemon=$!
-    pids+=("$daemon")
-    wait_until curl -sf "http://127.0.0.1:$http/ping"
-}
-
 has_no_spill() {
-    [ -z "$(find "/proc/$daemon/fd" -lname '*/spill-*')" ]
+    [ -z "$(find "/proc/${pids[-1]}/fd" -lname '*/spill-*')" ]
 }
 
 @test "no query fetches a byte twice, whatever the cache and the jobs" {
@@ -120,7 +106,7 @@ has_no_spill() {
         same --jobs 1 "$statement"
         counted ".requests == 20 and .at_once == 20 and .bytes < $size / 9"
     done
-    start_daemon --pool-cache 0
+    start_raftd -d far --pool-cache 0
     for connections in 20 0; do
         curl -sf "$AWS_ENDPOINT_URL/~gather/20"
         same "$mean"
@@ -155,7 +141,7 @@ has_no_spill() {
 
 @test "a daemon answers the first query after the bucket is back" {
     evict 4 5 1100
-    start_daemon --pool-cache 0
+    start_raftd -d far --pool-cache 0
     same 'SELECT median(x) FROM m'
     wait_until has_no_spill
     kill "$counter"

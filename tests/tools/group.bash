@@ -10,17 +10,6 @@ setup() {
     export TSM_RAFTD_ELECTION_TIMEOUT=3s
 }
 
-# start_mixed_group OPTION…: node 2 runs the release in $old, and node 0 leads. The old node
-# must found the group: new ones would raise the feature version, and then it could not join.
-start_mixed_group() {
-    PATH=$old:$PATH spawn_member 2 "$@"
-    spawn_member 0 "$@" --join "$(raft 2)"
-    spawn_member 1 "$@" --join "$(raft 2)"
-    formed
-    retry cluster lead "$(raft 0)"
-    formed
-}
-
 # status_is N STATUS: node N says that its group of three is so.
 status_is() {
     local status=0

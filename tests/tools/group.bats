@@ -302,17 +302,6 @@ stop_with_shards() {
     files 0 >sound
 }
 
-# start_scrubbing: each member finds its damage before it meets the others.
-start_scrubbing() {
-    local n
-    for n in 0 1 2; do
-        spawn_member $n --compact-interval 0s --scrub-interval 1s
-        wait_until grep -q 'damage: ' "log$n"
-        kill -STOP "${pids[n]}"
-    done
-    kill -CONT "${pids[@]}"
-}
-
 all_are_sound() {
     files_are_equal && [ "$(files 0)" = "$(cat sound)" ]
 }
@@ -479,10 +468,6 @@ authority() {
     for n in 0 1 2; do
         certificate "m$n"
     done
-    start_certified() {
-        spawn_member "$1" --raft-tls-certificate "m$1.pem" --raft-tls-key "m$1.key" \
-            --raft-tls-ca ca.pem "${@:2}"
-    }
     start_certified 0
     spawn_member 1 --join "$(raft 0)"
     start_certified 2 --cluster-key '' --join "$(raft 0)"

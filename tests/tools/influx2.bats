@@ -3,8 +3,8 @@
 # The shards are those of a real influxd 1.x; influx2.py puts the rest of 2.x around them.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; bats sets stderr
 bats_require_minimum_version 1.5.0
-load s3/store
-load influxd
+load ../lib/s3_store
+load ../lib/influxd
 
 # db has 1 and 2 in files, and 4, which has a tombstone. In `logged` it also has 8, the deleted 16
 # and a shard with 32, all only in the WAL.

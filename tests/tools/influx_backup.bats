@@ -2,8 +2,8 @@
 # tests/tools/influx_backup.bats: tsm-inspect verify and restore on the backups of influxd.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; bats sets stderr
 bats_require_minimum_version 1.5.0
-load s3/store
-load influxd
+load ../lib/s3_store
+load ../lib/influxd
 
 # A backup is named after its second, and -since counts in seconds.
 backup() {

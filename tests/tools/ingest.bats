@@ -3,6 +3,7 @@
 bats_require_minimum_version 1.5.0
 load both_ways
 load ../lib/testbed
+load ../lib/loads
 
 setup() {
     enter_test
@@ -469,15 +470,6 @@ END
     done
     tsm-inspect verify -q data
     [ "$(tsm-query -b db -f csv 'SELECT count(a) FROM m' | tail -n 1 | cut -d, -f2)" -eq 150000 ]
-}
-
-# Starts an ingest that reads the pipe open as descriptor 7, and waits until it has the lock. Sets held.
-start_held() {
-    mkfifo pipe
-    tsm-ingest -b db "$@" <pipe >out 2>err 7>&- &
-    held=$!
-    exec 7>pipe
-    wait_until test -s data/lock
 }
 
 # Waits for the held ingest; its exit status is in $status.

@@ -3,7 +3,7 @@
 # shellcheck disable=SC2154 # the testbed sets root
 bats_require_minimum_version 1.5.0
 load group
-load influxd
+load ../lib/influxd
 
 # No test waits as long as the interval, so only the early round can have done the work.
 EARLY=(--compact-interval 100s)

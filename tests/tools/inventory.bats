@@ -3,8 +3,8 @@
 # shellcheck disable=SC2154,SC2030,SC2031
 
 bats_require_minimum_version 1.5.0
-load s3/store
-load influxd
+load ../lib/s3_store
+load ../lib/influxd
 load ../lib/cluster
 
 setup() {

@@ -112,7 +112,7 @@ check_old_source() {
     done
 }
 
-# split_cluster [PROGRAMS]: both data sets are split over two groups, and `ask` goes to their proxy.
+# split_cluster: both data sets are split over two groups, and `ask` goes to their proxy.
 split_cluster() {
     local key fields date
     start_cluster

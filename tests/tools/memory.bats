@@ -3,6 +3,7 @@
 # shellcheck disable=SC2030,SC2031,SC2154 # each test starts its own daemon
 bats_require_minimum_version 1.5.0
 load ../lib/testbed
+load ../lib/any_port
 
 program=24 # MB that a program takes besides: its code, its threads, what the system reads ahead
 
@@ -58,14 +59,6 @@ points() {
     [ "$(cat peak)" -le $((32 + program)) ]
     run -0 tsm-query -d data -b db --no-header 'SELECT count(a) FROM copy'
     [[ $output == *,1500000 ]]
-}
-
-start_daemon() {
-    : >log
-    tsm-raftd -d data --bind 127.0.0.1:0 "$@" 2>>log 3>&- &
-    pid=$!
-    wait_until grep -q 'ready on' log
-    url=http://127.0.0.1:$(sed -n 's/.*ready on 127\.0\.0\.1:\([0-9]*\) .*/\1/p' log)
 }
 
 daemon_peak() {

@@ -1,7 +1,7 @@
 # tests/tools/nodes.bash: the set-up of tests with several small nodes, and their usual cluster.
 # shellcheck shell=bash disable=SC2034,SC2154
 
-load s3/store
+load ../lib/s3_store
 load ../lib/cluster
 
 setup() {

@@ -3,6 +3,7 @@
 # shellcheck disable=SC2030,SC2031,SC2154 # each test starts its own daemon; functions look at what run has set
 bats_require_minimum_version 1.5.0
 load ../lib/testbed
+load ../lib/any_port
 
 setup() {
     enter_test
@@ -32,16 +33,6 @@ as() {
     setpriv --reuid "$user" --regid "$(id -g "$user")" --clear-groups "$@"
 }
 
-# start_daemon COMMAND…: in the background, on a port of its own; sets pid and url when it is ready.
-start_daemon() {
-    : >log
-    "$@" -d data --bind 127.0.0.1:0 2>>log 3>&- &
-    pid=$!
-    wait_until eval "grep -q 'ready on' log || ! kill -0 $pid"
-    grep 'ready on' log || { cat log; return 1; }
-    url=http://127.0.0.1:$(sed -n 's/.*ready on 127\.0\.0\.1:\([0-9]*\) .*/\1/p' log)
-}
-
 # Everything in the directory that another user owns, or that others may read.
 foreign() {
     find data ! -user nobody -o ! -group nogroup -o -perm /007 | sort
@@ -64,7 +55,7 @@ foreign() {
 @test "a daemon that root starts works as the owner of its directory, who can start it again after a kill" {
     need_root
     install -d -o nobody -g nogroup -m 750 data
-    start_daemon tsm-raftd
+    start_daemon
     grep 'belongs to user nobody' log
     curl -sS "$url/query" -d 'q=CREATE DATABASE x'
     curl -sS "$url/write?db=x" -d 'm v=1 1600000000000000000'
@@ -73,7 +64,7 @@ foreign() {
     kill -9 "$pid"
     wait "$pid" || true
     # No function: the process that is ended has to be the daemon.
-    start_daemon setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups tsm-raftd
+    start_logged log setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups tsm-raftd -d data
     [ "$(as nobody tsm-query -d data -b x -f csv 'SELECT v FROM m' | wc -l)" -eq 2 ]
 }
 
@@ -89,7 +80,7 @@ foreign() {
 @test "who may not open the directory, or its socket, is told so by every tool" {
     need_root
     mkdir -m 755 data
-    start_daemon tsm-raftd
+    start_daemon
     curl -sS "$url/query" -d 'q=CREATE DATABASE x'
     for stopped in no yes; do
         for command in "tsm-query -d data -b x 'SELECT v FROM m'" "tsm-query -d data 'CREATE DATABASE y'" \
@@ -165,14 +156,14 @@ foreign() {
     tsm-query -d data -b x 'DELETE FROM m WHERE time = 1600000000000000000'
     [ "$(tsm-query -d data -b x -f csv 'SELECT v FROM m' | wc -l)" -eq 2 ]
     [ -n "$(find disk/1/ -name '*.tsm')" ]
-    start_daemon tsm-raftd
+    start_daemon
     curl -sS "$url/write?db=x" -d 'm v=3 1600000000000000002'
     [ "$(tsm-query -d data -b x -f csv 'SELECT v FROM m' | wc -l)" -eq 3 ]
 }
 
 @test "a port that is taken ends the daemon before it touches the directory" {
     mkdir data
-    start_daemon tsm-raftd
+    start_daemon
     run -1 timeout 20 tsm-raftd -d other --bind "${url#http://}"
     [[ $output == *"${url#http://}"* ]]
     [ ! -e other ]

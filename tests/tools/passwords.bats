@@ -4,7 +4,7 @@
 bats_require_minimum_version 1.5.0
 load ../lib/servers
 load ../lib/http
-load influxd
+load ../lib/influxd
 
 setup() {
     enter_test 3

@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # the tests use odd; prepare sets http, relay and root
 
-load s3/store
+load ../lib/s3_store
 
 setup() {
     prepare
@@ -64,7 +64,7 @@ END
 
 # serve OPTION…: a daemon on ./data. influxd backup reaches it at the port $relay.
 serve() {
-    "${programs:-$BUILD}/tsm-raftd" -d data --bind "127.0.0.1:$http" \
+    "$BUILD/tsm-raftd" -d data --bind "127.0.0.1:$http" \
         --backup-bind "127.0.0.1:$relay" "$@" 2>>log 3>&- &
     daemon=$!
     pids+=("$daemon")

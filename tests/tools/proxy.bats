@@ -4,25 +4,7 @@
 # shellcheck disable=SC2030,SC2031,SC2154 # each test starts its own proxy
 bats_require_minimum_version 1.5.0
 load ../lib/testbed
-
-# start_group OPTION…: one tsm-raftd; sets group to its address.
-start_group() {
-    : >group.log
-    tsm-raftd -d group --bind 127.0.0.1:0 --backup-bind none "$@" 2>>group.log 3>&- &
-    pids+=($!)
-    wait_until grep -q 'ready on' group.log
-    group=$(sed -n 's/.*ready on \([0-9.:]*\) .*/\1/p' group.log)
-}
-
-# start_proxy OPTION…: sets proxy to its process and url.
-start_proxy() {
-    : >log
-    tsm-proxy -d spool --bind 127.0.0.1:0 "$@" 2>>log 3>&- &
-    proxy=$!
-    pids+=("$proxy")
-    wait_until grep -q 'ready on' log
-    url=http://$(sed -n 's/.*ready on \([0-9.:]*\),.*/\1/p' log)
-}
+load ../lib/proxy
 
 @test "the example configuration has every option with its default" {
     keys=$(sed -n 's/^#\?\([a-z-]*\):.*/\1/p' "$root/share/tsm-proxy.yaml" | sort)

@@ -3,6 +3,7 @@
 # shellcheck disable=SC2030,SC2031,SC2154 # each test starts its own daemon
 bats_require_minimum_version 1.5.0
 load ../lib/testbed
+load ../lib/any_port
 
 setup() {
     enter_test
@@ -13,19 +14,6 @@ teardown() {
     if [ -n "$pid" ]; then
         kill -9 "$pid" 2>/dev/null || true
     fi
-}
-
-# start_daemon OPTION…: in the background, on a port of its own; sets pid and url when it is ready.
-start_daemon() {
-    : >log
-    tsm-raftd -d data --bind 127.0.0.1:0 "$@" 2>>log 3>&- &
-    pid=$!
-    wait_until ready_or_gone
-    url=http://127.0.0.1:$(sed -n 's/.*ready on 127\.0\.0\.1:\([0-9]*\) .*/\1/p' log)
-}
-
-ready_or_gone() {
-    grep -q 'ready on' log || ! kill -0 "$pid" 2>/dev/null
 }
 
 # The exit status of the daemon when it has ended.
@@ -195,19 +183,6 @@ END
     [[ $output == *"tsm-raftd, process $pid"* ]]
     run -75 tsm-query -d data -b db 'SELECT f FROM m'
     stop_daemon
-}
-
-# A load has the directory until end_load, and a daemon waits for it.
-start_beside_load() {
-    mkfifo input
-    tsm-ingest -q -d data -b db <input 3>&- &
-    loader=$!
-    exec 8>input
-    echo 'm f=1 1000' >&8
-    wait_until grep -qs tsm-ingest data/lock
-    tsm-raftd -d data --bind 127.0.0.1:0 2>log 3>&- 8>&- &
-    pid=$!
-    wait_until grep -q "held by tsm-ingest, process $loader; waiting" log
 }
 
 end_load() {
@@ -529,7 +504,7 @@ in_namespace() {
     mkdir mnt
     for how in "unshare -m --propagation private" "unshare -rm --propagation private"; do
         if $how mount -t tmpfs none mnt 2>/dev/null; then
-            export -f "${1?}" start_daemon ready_or_gone stop_daemon end_of_daemon kill_daemon query write is_taken
+            export -f "${1?}" start_{daemon,logged} ready_or_gone {stop,end_of,kill}_daemon query write is_taken
             export select_all
             $how bash -euc "trap 'kill -9 \$pid 2>/dev/null || true' EXIT; $1; echo done" >out 2>&1 || true
             tail -30 out

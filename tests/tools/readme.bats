@@ -2,7 +2,7 @@
 # tests/tools/readme.bats: the README, followed from its top to its bottom.
 # shellcheck disable=SC2154 # prepare sets root and http
 load both_ways
-load s3/store
+load ../lib/s3_store
 
 teardown() {
     [ ! -s daemon ] || kill -9 "$(cat daemon)" 2>/dev/null || true

@@ -5,7 +5,7 @@
 bats_require_minimum_version 1.5.0
 load both_ways
 
-load s3/store
+load ../lib/s3_store
 
 setup() {
     prepare

@@ -2,8 +2,9 @@
 # tests/tools/stores.bats: machines of one's own that keep finished files: tsm-raftd --role store.
 # shellcheck disable=SC2030,SC2031,SC2034,SC2154 # variables are shared with bats and tests/lib
 bats_require_minimum_version 1.5.0
-load s3/store
+load ../lib/s3_store
 load ../lib/servers
+load ../lib/stores
 
 setup() {
     enter_test 12
@@ -252,22 +253,6 @@ figure() {
     [[ $output == *"the store is full"* ]]
 }
 
-# start_small N SIZE: store N on a disk of this size.
-start_small() {
-    local how
-    mkdir -p "s$1"
-    for how in "unshare -m --propagation private" "unshare -rm --propagation private"; do
-        if $how mount -t tmpfs none "s$1" 2>/dev/null; then
-            $how bash -c "mount -t tmpfs -o size=$2 none s$1 &&
-                exec tsm-raftd --role store -d s$1 --reserve 0 --bind 127.0.0.1:${ports[$1]}" >>"s$1.log" 2>&1 3>&- &
-            pids[$1]=$!
-            wait_until curl -sf -o /dev/null "$(url "$1")/ping"
-            return
-        fi
-    done
-    skip "mounting is not allowed here"
-}
-
 @test "the disk of a store becomes full while files come in: others take them, and nothing is lost" {
     start_small 0 300k
     start 1
@@ -310,13 +295,6 @@ start_small() {
     tsm-ship --to "$(url 2),$(url 1)" --restore a -d new
     same data new
     tsm-ship --to "$(url 0),$(url 1)" -d data --check --read
-}
-
-# start_daemon: a group of one, which looks after the stores.
-start_daemon() {
-    tsm-raftd -d data --bind "127.0.0.1:${ports[10]}" --backup-bind none --store-timeout 1s >>daemon.log 2>&1 3>&- &
-    pids[10]=$!
-    wait_until curl -sf -o /dev/null "$(url 10)/ping"
 }
 
 cluster() {

@@ -2,6 +2,7 @@
 # tests/tools/streams.bats: what comes into tsm-raftd by UDP, and what goes out to subscriptions.
 # shellcheck disable=SC2016 # wait_until expands it, again and again
 load ../lib/testbed
+load ../lib/receiver
 
 setup() {
     enter_test
@@ -19,24 +20,6 @@ teardown() {
 
 query() {
     tsm-query -H "http://127.0.0.1:$http" --no-header "$@"
-}
-
-# Writes the path and the body of each POST into the file received; answers 500 while the file broken exists.
-start_receiver() {
-    python3 -c '
-import http.server, os, sys
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers["Content-Length"])).decode()
-        broken = os.path.exists("broken")
-        if not broken:
-            open("received", "a").write(self.path + "\n" + body)
-        self.send_response(500 if broken else 204)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
-    def log_message(self, *a): pass
-http.server.HTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()' "$sink" 3>&- &
-    receiver=$!
 }
 
 @test "UDP: points are stored, and wrong ones are told" {

@@ -19,12 +19,6 @@ teardown() {
     end_all
 }
 
-start_service() {
-    systemctl daemon-reload
-    systemctl start influxdb
-    wait_until curl -sf "$(url 0)/ping"
-}
-
 add() {
     curl -sSf -d "m v=$1 $1" "$(url 0)/write?db=db"
 }

@@ -4,18 +4,11 @@
 bats_require_minimum_version 1.5.0
 
 load nodes
+load ../lib/loads
 
 stored() {
     [ "$(tsm-query -d node0 -b x -f json "SELECT v FROM $1" |
         jq -r '[.results[0].series[]?.values[][1]] | join(" ")')" = "$2" ]
-}
-
-# start_load: tsm-ingest reads descriptor 5.
-start_load() {
-    mkfifo pipe
-    tsm-ingest -q -d node0 -b x <pipe 2>log0 3>&- &
-    pids[0]=$!
-    exec 5>pipe
 }
 
 @test "a running load takes a new type after a delete in files or in its log" {

@@ -3,8 +3,8 @@
 # shellcheck disable=SC2154 # prepare sets root and the ports
 bats_require_minimum_version 1.5.0
 
-load s3/store
-load s3/mock
+load ../lib/s3_store
+load ../lib/s3_mock
 load ../lib/influxdb_package
 
 # setting UNIT NAME: its values, one on a line.

@@ -4,7 +4,7 @@
 bats_require_minimum_version 1.5.0
 
 load group
-load influxd
+load ../lib/influxd
 
 YEAR=31536000
 

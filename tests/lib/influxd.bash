@@ -1,4 +1,4 @@
-# tests/tools/influxd.bash: influxd or tsm-raftd on the directory `data`, after s3/store's prepare.
+# tests/lib/influxd.bash: influxd or tsm-raftd on the directory `data`, after s3_store's prepare.
 # shellcheck shell=bash disable=SC2154
 
 answers() {

@@ -1,4 +1,4 @@
-# tests/tools/s3/store.bash: for the tests of pools: a real object store (MinIO), a bad network before it, processes that end.
+# tests/lib/s3_store.bash: for the tests of pools: a real object store (MinIO), a bad network before it, processes that end.
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # the tests use http; bats sets stderr
 load ../lib/testbed
@@ -71,4 +71,12 @@ same() {
     run tsm-inspect diff --header "$1" "$2"
     echo "$output"
     [ "$status" -eq 0 ]
+}
+
+start_counting() {
+    python3 "$root/tests/tools/s3/distance.py" "$relay" "$port" 0 >relay.log 2>&1 3>&- &
+    counter=$!
+    pids+=("$counter")
+    export AWS_ENDPOINT_URL=http://127.0.0.1:$relay
+    wait_until curl -sf "$AWS_ENDPOINT_URL/~counts"
 }

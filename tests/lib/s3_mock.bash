@@ -1,4 +1,4 @@
-# tests/tools/s3/mock.bash: mock.py, certificates and daemons; needs store.bash.
+# tests/lib/s3_mock.bash: mock.py, certificates and daemons; needs s3_store.bash.
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # prepare sets root and the ports
 
