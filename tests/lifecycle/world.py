@@ -1,8 +1,6 @@
 """The state of one run: a site, its pools and backups, and the model."""
 
-import functools
 import json
-import subprocess
 from collections import namedtuple
 
 from cluster import CLUSTERS

@@ -59,7 +59,7 @@ stored() {
 
 # x.s is split. Node N owns the series ${of[N]}.
 split() {
-    two_groups "$@"
+    two_groups
     cluster place x.s --by host
     put 204 2 '' "$(seq -f 's,host=h%.0f other=1 1' 12)"
     for n in 0 1; do
