@@ -172,9 +172,7 @@ static bool is_due(struct tsm_files *f, const struct tsm_files_item *item,
     pthread_mutex_lock(&f->mutex);
     bool changed = !loaded || v.npending || (item->hash ? hash != item->hash : v.n > 0);
     /* Else the leader has to take over the list of this flush itself. */
-    bool due = item->wanted ||
-               (!tsm_files_have_begun(f) || tsm_files_descend(f, item) ? changed
-                                                                       : item->cut < cut->index);
+    bool due = item->wanted || (tsm_files_descend(f, item) ? changed : item->cut < cut->index);
     pthread_mutex_unlock(&f->mutex);
     tsm_inventory_release(&v);
     return due;
@@ -187,21 +185,19 @@ static bool add_next_list(struct tsm_files *f, struct tsm_files_item *item,
     struct tsm_buf list = {0};
     struct poll p = {.n = 1};
     struct tsm_files_offer *chosen = NULL, *own = p.offers;
-    bool begun = tsm_files_have_begun(f);
     int rc = tsm_files_offer(f, item, cut->mark, false, own, &(struct tsm_err){0});
     pthread_mutex_lock(&f->mutex);
     uint64_t edit = item->edit;
-    bool trusted = begun ? own->rank == TSM_OFFER_SURE && tsm_files_descend(f, item)
-                         : own->rank >= TSM_OFFER_UNSURE;
+    bool trusted = own->rank == TSM_OFFER_SURE && tsm_files_descend(f, item);
     bool same = own->hash == item->hash && !item->wanted;
     pthread_mutex_unlock(&f->mutex);
-    own->list.meta = tsm_str_of(begun ? TSM_REASON_EDIT : "");
+    own->list.meta = tsm_str_of(TSM_REASON_EDIT);
     if (trusted)
         chosen = same ? NULL : own;
-    else if (rc == TSM_OK && begun)
+    else if (rc == TSM_OK)
         chosen = choose(f, item, cut, &p);
     if (chosen) {
-        chosen->list.index = begun ? edit + 1 : 0;
+        chosen->list.index = edit + 1;
         tsm_snapshot_encode(&chosen->list, &list);
         tsm_pack_text(body, tsm_buf_view(&list));
     }
