@@ -110,9 +110,9 @@ only_newest() {
     only_newest -d data
     start_raftd --backup-bind none
     only_newest -H "http://127.0.0.1:$http"
-    take_ports 1
-    launch 0 tsm-proxy -d spool --backend "http://127.0.0.1:$http"
-    only_newest -H "$(url 0)"
+    take_ports 2
+    launch 1 tsm-proxy -d spool --backend "http://127.0.0.1:$http" # number 0 is the daemon
+    only_newest -H "$(url 1)"
 }
 
 @test "cluster: the newest values of a later shard are answered through a proxy" {
