@@ -222,18 +222,27 @@ static void bytes_that_are_no_entry_are_refused(void **state)
         uint8_t value;
         const char *cause;
     } faults[] = {
-        {0, 4, "unknown version 4"}, {1, 9, "unknown kind 9"}, {2, 1, "a bad head"},
-        {4, 1, "a bad length"},      {7, 3, "a bad length"},   {16, 0, "a bad name"},
-        {16, 200, "a bad name"},     {19, 200, "a bad name"},  {22, 255, "a size that cannot be"},
+        {0, 4, "unknown version 4"},
+        {1, 9, "a time where none belongs"},
+        {2, 3, "a bad head"},
+        {4, 1, "a bad length"},
+        {7, 3, "a bad length"},
+        {19, 0, "a bad name"},
+        {19, 200, "a bad name"},
+        {22, 200, "a bad name"},
+        {25, 255, "a size that cannot be"},
     };
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         uint8_t before = p[faults[i].at];
         p[faults[i].at] = faults[i].value;
         assert_true(is_refused(p, len, &err));
-        if (!strstr(err.msg, faults[i].cause) && faults[i].at != 22)
+        if (!strstr(err.msg, faults[i].cause) && faults[i].at != 25)
             fail_msg("%zu: %s", i, err.msg);
         p[faults[i].at] = before;
     }
+    tsm_free(p);
+    p = tsm_entry_body((enum tsm_entry_kind)9, TSM_STR(""), &len);
+    assert_true(is_refused(p, len, &err) && strstr(err.msg, "unknown kind 9"));
     tsm_free(p);
     tsm_points_release(&points);
 }
