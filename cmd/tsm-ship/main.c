@@ -83,8 +83,8 @@ static const struct tsm_option options[] = {
     {0, "read", TSM_OPT_FLAG, NULL,
      "upload, --evict, --backup, --check: read every object, to check it, or to upload it again",
      NULL, NULL, &ship.read},
-    {0, "endpoint", TSM_OPT_STRING, "URL", "address of the object store (default: Amazon's)", NULL,
-     "AWS_ENDPOINT_URL", &ship.to.endpoint},
+    {0, "endpoint", TSM_OPT_STRING, "URL",
+     "address of the object store (default: as for AWS's clients)", NULL, NULL, &ship.to.endpoint},
     {0, "region", TSM_OPT_STRING, "NAME", "region of the bucket (default us-east-1)", NULL, NULL,
      &ship.to.region},
     {0, "path-style", TSM_OPT_FLAG, NULL, "the bucket is in the path, not in the host's name", NULL,
@@ -257,10 +257,6 @@ static void print_summary(const struct tsm_ship_totals *t)
 static int run(struct tsm_err *err)
 {
     size_t backups;
-    /* The pool reads this variable itself, and lets an endpoint in its URL win. */
-    if (ship.to.url &&
-        tsm_str_eq(tsm_str_of(ship.to.endpoint), tsm_str_of(getenv("AWS_ENDPOINT_URL"))))
-        ship.to.endpoint = NULL;
     ship.to.fs = &tsm_fs_posix;
     ship.to.insecure = opt.common.insecure;
     ship.to.replicas = (unsigned)opt.replicas;

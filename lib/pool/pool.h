@@ -89,23 +89,24 @@ struct tsm_pool {
     /* Removes what killed calls of put() have left. Nobody else may write to the pool meanwhile.
      * NULL: they leave nothing. */
     int (*tidy)(struct tsm_pool *p, struct tsm_err *err);
-    bool by_profile; /* a bucket's endpoint is that of the profile */
+    bool by_settings; /* a bucket's endpoint is from the profile or from AWS_ENDPOINT_URL_S3 */
 };
 
 struct tsm_pool_options {
     const struct tsm_fs *fs;
     /* s3://BUCKET/PREFIX, file:///PATH, or stores (objects/objects.h) as
      * http://HOST:PORT,http://HOST:PORT/PREFIX. Behind s3://… there may be parameters, which count
-     * where the options below are missing: ?endpoint=URL&region=NAME&path-style&insecure */
+     * where the options below are missing: ?endpoint=URL&region=NAME&path-style&host-style&insecure */
     const char *url;
     /* For s3 alone. NULL: from the environment, as other programs for S3 have it. */
     const char *endpoint; /* https://HOST:PORT; default: Amazon's */
     const char *region;
     const char *profile; /* of ~/.aws/credentials */
-    bool typed;        /* the URL is the user's, not a stored one: the profile's endpoint counts */
-    bool path_style;   /* https://HOST/BUCKET instead of https://BUCKET.HOST */
-    bool insecure;     /* https: any certificate */
-    unsigned patience; /* give up after so many seconds without a byte; 0: after some minutes */
+    bool typed;          /* the URL is the user's, not a stored one: see pool/s3_address.h */
+    bool path_style;     /* https://HOST/BUCKET instead of https://BUCKET.HOST */
+    bool host_style;     /* https://BUCKET.HOST, also where the path is the default */
+    bool insecure;       /* https: any certificate */
+    unsigned patience;   /* give up after so many seconds without a byte; 0: after some minutes */
     /* For stores alone; also as parameters of the URL: ?replicas=N&key=FILE */
     unsigned replicas;    /* copies of each object; 0: 2 */
     const char *key_file; /* what the stores have as --cluster-key; NULL: $TSM_JWT_SECRET */

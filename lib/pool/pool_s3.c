@@ -24,6 +24,7 @@
 #include "pool/pool_impl.h"
 #include "pool/remote.h"
 #include "pool/s3_account.h"
+#include "pool/s3_address.h"
 #include "pool/s3_answer.h"
 #include "pool/s3_redirect.h"
 #include "pool/s3_sign.h"
@@ -548,19 +549,21 @@ static void take_parameters(struct s3 *s, const char *place)
             s->opt.region = p + 7;
         else if (strcmp(p, "path-style") == 0)
             s->opt.path_style = true;
+        else if (strcmp(p, "host-style") == 0)
+            s->opt.host_style = true;
         else if (strcmp(p, "insecure") == 0)
             s->opt.insecure = true;
     }
 }
 
-static char *full_url(const struct s3 *s, const char *endpoint)
+static char *full_url(const struct s3 *s, const struct tsm_s3_address *address)
 {
     struct tsm_buf url = {0};
     tsm_buf_printf(&url, "s3://%s?", s->place);
-    if (endpoint && *endpoint)
-        tsm_buf_printf(&url, "endpoint=%s&", endpoint);
-    tsm_buf_printf(&url, "region=%s%s%s", s->account.region, s->opt.path_style ? "&path-style" : "",
-                   s->opt.insecure ? "&insecure" : "");
+    if (address->endpoint)
+        tsm_buf_printf(&url, "endpoint=%s&", address->endpoint);
+    tsm_buf_printf(&url, "region=%s%s%s", s->account.settings.region,
+                   address->path_style ? "&path-style" : "", s->opt.insecure ? "&insecure" : "");
     return tsm_buf_detach(&url, NULL);
 }
 
@@ -570,34 +573,17 @@ static int split_place(struct s3 *s, const char *place, struct tsm_err *err)
         return tsm_err_set(err, TSM_EUSAGE,
                            "pool '%s': a bucket and a prefix have only letters, digits and -._~/",
                            s->opt.url);
-    const char *slash = strchr(place, '/');
-    int n = slash ? (int)(slash - place) : (int)strlen(place);
-    const char *prefix = slash ? slash + 1 : "";
-    struct tsm_buf url = {0}, text = {0};
-    const char *endpoint = s->opt.endpoint ? s->opt.endpoint : getenv("AWS_ENDPOINT_URL");
-    s->pool.by_profile = s->opt.typed && s->account.endpoint && !s->opt.endpoint &&
-                         !(endpoint && *endpoint);
-    if (s->pool.by_profile)
-        endpoint = s->account.endpoint;
-    if (endpoint && *endpoint)
-        tsm_buf_printf(&text, "%s%s", strstr(endpoint, "://") ? "" : "https://", endpoint);
-    else
-        tsm_buf_printf(&text, "https://s3.%s.amazonaws.com", s->account.region);
-    while (text.len && text.data[text.len - 1] == '/')
-        text.len--;
-    const char *all = tsm_buf_cstr(&text), *host = strstr(all, "://") + 3;
-    /* An IP address has no subdomains, and a private store on its own port seldom has. */
-    s->opt.path_style |= strchr(":/[", host[strspn(host, "0123456789.")]) ||
-                         (s->pool.by_profile && strchr(host, ':'));
-    s->pool.url = full_url(s, endpoint);
-    if (s->opt.path_style)
-        tsm_buf_printf(&url, "%s/%.*s", all, n, place);
-    else
-        tsm_buf_printf(&url, "%.*s%.*s.%s", (int)(host - all), all, n, place, host);
-    s->site = (struct tsm_s3_site){tsm_buf_detach(&url, NULL), tsm_strdup(s->account.region)};
-    tsm_buf_reset(&text);
-    tsm_buf_printf(&text, "%s%s", prefix, *prefix && prefix[strlen(prefix) - 1] != '/' ? "/" : "");
-    s->prefix = tsm_buf_detach(&text, NULL);
+    struct tsm_str bucket = tsm_str(place, strcspn(place, "/"));
+    const char *prefix = place + bucket.n + (place[bucket.n] == '/');
+    struct tsm_s3_address address;
+    int rc = tsm_s3_address_find(&s->opt, &s->account.settings, bucket, &address, err);
+    if (rc != TSM_OK)
+        return rc;
+    s->pool.by_settings = address.by_settings;
+    s->pool.url = full_url(s, &address);
+    s->site = (struct tsm_s3_site){address.url, tsm_strdup(s->account.settings.region)};
+    s->prefix = tsm_asprintf("%s%s", prefix,
+                             *prefix && prefix[strlen(prefix) - 1] != '/' ? "/" : "");
     return TSM_OK;
 }
 

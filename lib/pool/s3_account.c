@@ -1,4 +1,4 @@
-/* pool/s3_account.c: keys from the environment or from a profile file. */
+/* pool/s3_account.c: keys and settings from the environment or from the files of profiles. */
 #include "pool/s3_account.h"
 
 #include <stdlib.h>
@@ -12,8 +12,7 @@
 enum { FILE_MAX = 1 << 20 };
 static const char *const file_variables[] = {"AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE"};
 
-/* A variable that is empty counts as missing. */
-static const char *variable(const char *name)
+const char *tsm_s3_variable(const char *name)
 {
     const char *value = getenv(name);
     return value && *value ? value : NULL;
@@ -73,68 +72,101 @@ static void set(char **to, struct tsm_str value)
     *to = tsm_strndup(value.p, value.n);
 }
 
-/* A line "name = value" of the profile. */
-static void take_line(struct tsm_str line, bool for_s3, struct tsm_s3_account *a)
+/* A line "name = value". */
+struct entry {
+    struct tsm_str block; /* NAME, if the line is indented below a line "NAME ="; else empty */
+    struct tsm_str name, value;
+    struct tsm_str rest; /* the value with its quotes and comment */
+};
+
+typedef void take_fn(const struct entry *e, struct tsm_s3_account *a);
+
+static void take_keys(const struct entry *e, struct tsm_s3_account *a)
 {
-    const char *equals = memchr(line.p, '=', line.n);
-    if (!equals)
-        return;
-    struct tsm_str name = trim(tsm_str(line.p, (size_t)(equals - line.p)));
-    struct tsm_str rest = trim(tsm_str(equals + 1, line.n - (size_t)(equals + 1 - line.p)));
-    struct tsm_str value = value_of(rest);
-    if (!value.n)
-        return;
-    if (is_named(name, "aws_access_key_id"))
-        set(&a->keys.key, value);
-    else if (is_named(name, "aws_secret_access_key"))
-        set(&a->keys.secret, value);
-    else if (is_named(name, "aws_session_token"))
-        set(&a->keys.token, value);
-    else if (is_named(name, "region"))
-        set(&a->region, value);
-    else if (for_s3 && is_named(name, "endpoint_url"))
-        set(&a->endpoint, value);
-    else if (is_named(name, "credential_process"))
-        set(&a->command, rest);
-    a->has_role |= is_named(name, "role_arn");
+    if (is_named(e->name, "aws_access_key_id"))
+        set(&a->keys.key, e->value);
+    else if (is_named(e->name, "aws_secret_access_key"))
+        set(&a->keys.secret, e->value);
+    else if (is_named(e->name, "aws_session_token"))
+        set(&a->keys.token, e->value);
+    else if (is_named(e->name, "credential_process"))
+        set(&a->command, e->rest);
+    a->has_role |= is_named(e->name, "role_arn");
 }
 
-/* The config file has [profile NAME], or [default]. */
-static bool is_section(struct tsm_str s, struct tsm_str profile, bool config)
+static void take_s3_endpoint(const struct entry *e, struct tsm_s3_account *a)
 {
-    size_t n = strlen("profile");
-    if (config && tsm_str_starts(s, TSM_STR("profile")) &&
-        blank_at(tsm_str(s.p + n, s.n - n), false))
-        return tsm_str_eq(value_of(tsm_str(s.p + n, s.n - n)), profile);
-    return tsm_str_eq(s, profile) && (!config || tsm_str_eq(s, TSM_STR("default")));
+    if (is_named(e->block, "s3") && is_named(e->name, "endpoint_url"))
+        set(&a->settings.s3_endpoint, e->value);
 }
 
-static void read_profile(const char *text, struct tsm_str profile, bool config,
+static void take_setting(const struct entry *e, struct tsm_s3_account *a)
+{
+    struct tsm_s3_settings *s = &a->settings;
+    if (is_named(e->block, "s3") && is_named(e->name, "addressing_style"))
+        set(&s->addressing_style, e->value);
+    else if (e->block.n)
+        take_s3_endpoint(e, a);
+    else if (is_named(e->name, "region"))
+        set(&s->region, e->value);
+    else if (is_named(e->name, "endpoint_url"))
+        set(&s->endpoint, e->value);
+    else if (is_named(e->name, "services"))
+        set(&s->services, e->value);
+    else if (is_named(e->name, "ignore_configured_endpoint_urls"))
+        set(&s->ignore_endpoints, e->value);
+}
+
+/* Whether the text between the brackets is "KIND NAME". The credentials file has no kinds, and the
+ * config file needs none for the profile "default". */
+static bool is_section(struct tsm_str s, const char *kind, struct tsm_str name)
+{
+    if (!kind)
+        return tsm_str_eq(s, name);
+    size_t n = strlen(kind);
+    if (tsm_str_starts(s, tsm_str_of(kind)) && blank_at(tsm_str(s.p + n, s.n - n), false))
+        return tsm_str_eq(value_of(tsm_str(s.p + n, s.n - n)), name);
+    return strcmp(kind, "profile") == 0 && tsm_str_eq(s, name) && tsm_str_eq(s, TSM_STR("default"));
+}
+
+/* Calls take() for each entry of the section that has a value. False: there is no such section. */
+static bool read_section(const char *text, const char *kind, const char *name, take_fn *take,
                          struct tsm_s3_account *a)
 {
-    bool wanted = false;
-    size_t foreign = SIZE_MAX; /* lines that are indented further are those of another service */
+    bool wanted = false, found = false;
+    struct entry e = {0};
+    size_t block_indent = 0;
     while (*text) {
         size_t n = strcspn(text, "\r\n"), indent = strspn(text, " \t");
         struct tsm_str line = trim(tsm_str(text, n));
         text += n + (text[n] != '\0');
         if (line.n == 0 || line.p[0] == '#' || line.p[0] == ';')
             continue;
-        if (indent <= foreign)
-            foreign = line.p[line.n - 1] == '=' && !tsm_str_starts(line, TSM_STR("s3")) ? indent
-                                                                                        : SIZE_MAX;
-        const char *end = memchr(line.p, ']', line.n);
-        if (line.p[0] == '[')
-            wanted = end && is_section(trim(tsm_str(line.p + 1, (size_t)(end - line.p - 1))),
-                                       profile, config);
-        else if (wanted)
-            take_line(line, indent <= foreign, a);
+        if (indent <= block_indent || line.p[0] == '[')
+            e.block = TSM_STR("");
+        const char *end = memchr(line.p, ']', line.n), *equals = memchr(line.p, '=', line.n);
+        if (line.p[0] == '[') {
+            wanted = end && is_section(trim(tsm_str(line.p + 1, (size_t)(end - line.p - 1))), kind,
+                                       tsm_str_of(name));
+            found = found || wanted;
+        } else if (wanted && equals) {
+            e.name = trim(tsm_str(line.p, (size_t)(equals - line.p)));
+            e.rest = trim(tsm_str(equals + 1, line.n - (size_t)(equals + 1 - line.p)));
+            e.value = value_of(e.rest);
+            if (e.value.n) {
+                take(&e, a);
+            } else if (!e.block.n) {
+                e.block = e.name;
+                block_indent = indent;
+            }
+        }
     }
+    return found;
 }
 
 static char *in_home(const char *name)
 {
-    const char *home = variable("HOME");
+    const char *home = tsm_s3_variable("HOME");
     return tsm_asprintf("%s/%s", home ? home : "", name);
 }
 
@@ -169,7 +201,7 @@ static bool exchange_keys(struct tsm_s3_keys *x, struct tsm_s3_keys *y)
            0;
 }
 
-/* Adds what one file has of the profile that `from` names. The file that is read first wins. */
+/* Takes the keys or the command that one file has for the profile that `from` names. */
 static int read_file(const struct tsm_s3_account *from, bool config, struct tsm_s3_account *to,
                      struct tsm_err *err)
 {
@@ -178,7 +210,8 @@ static int read_file(const struct tsm_s3_account *from, bool config, struct tsm_
     struct tsm_s3_account file = {0};
     int rc = tsm_fs_read_file(from->fs, path, FILE_MAX, &text, err);
     if (rc == TSM_OK)
-        read_profile(tsm_buf_cstr(&text), tsm_str_of(from->profile), config, &file);
+        read_section(tsm_buf_cstr(&text), config ? "profile" : NULL, from->profile, take_keys,
+                     &file);
     /* Keys in the credentials file override all other settings. */
     bool applies = config || !has_keys(&file), runs = applies && file.command && !to->command;
     if (rc == TSM_OK && applies && strlen(tsm_buf_cstr(&text)) < text.len)
@@ -187,17 +220,13 @@ static int read_file(const struct tsm_s3_account *from, bool config, struct tsm_
         rc = tsm_err_set(err, TSM_EUSAGE,
                          "%s: role_arn is not supported: let a credential_process assume the role",
                          path);
-    else if (runs && !variable(name) && home_has_data(from->fs))
+    else if (runs && !tsm_s3_variable(name) && home_has_data(from->fs))
         rc = tsm_err_set(err, TSM_EUSAGE,
                          "%s: credential_process is not run from a data directory: name a file of "
                          "your own by %s",
                          path, name);
     else if (runs)
         exchange(&to->command, &file.command);
-    if (!to->region)
-        exchange(&to->region, &file.region);
-    if (!to->endpoint)
-        exchange(&to->endpoint, &file.endpoint);
     exchange_keys(&to->keys, &file.keys);
     tsm_s3_account_release(&file);
     tsm_buf_release(&text);
@@ -220,50 +249,62 @@ static int read_files(const struct tsm_s3_account *from, struct tsm_s3_account *
     return rc;
 }
 
-/* The config file may have the endpoint for keys of the other file. Those work whatever else is in
- * it. A data directory must not say where keys from elsewhere are used. */
-static void find_endpoint(struct tsm_s3_account *a)
-{
-    struct tsm_s3_account config = {0};
-    if (!a->endpoint &&
-        (variable(file_variables[1]) || !variable(file_variables[0]) || !home_has_data(a->fs))) {
-        (void)read_file(a, true, &config, NULL);
-        exchange(&a->endpoint, &config.endpoint);
-    }
-    if (a->endpoint && variable("AWS_ENDPOINT_URL_S3"))
-        set(&a->endpoint, tsm_str_of(variable("AWS_ENDPOINT_URL_S3")));
-    tsm_s3_account_release(&config);
-}
-
 static char *path_of_file(bool config)
 {
-    const char *file = variable(file_variables[config]);
+    const char *file = tsm_s3_variable(file_variables[config]);
     return file ? copy(file) : in_home(config ? ".aws/config" : ".aws/credentials");
+}
+
+/* A file that cannot be read has no settings, as keys from elsewhere must work without it. A home
+ * that is a data directory must not say where such keys are used. */
+static void read_settings(const struct tsm_fs *fs, const char *profile, struct tsm_s3_account *a)
+{
+    bool keys_of_home = a->profile && !tsm_s3_variable(file_variables[0]);
+    struct tsm_s3_settings *s = &a->settings;
+    struct tsm_buf texts[2] = {{0}};
+    for (int config = 1; config >= 0; config--) { /* the later file wins */
+        char *path = path_of_file(config);
+        if ((tsm_s3_variable(file_variables[config]) || keys_of_home || !home_has_data(fs)) &&
+            tsm_fs_read_file(fs, path, FILE_MAX, &texts[config], NULL) == TSM_OK)
+            read_section(tsm_buf_cstr(&texts[config]), config ? "profile" : NULL, profile,
+                         take_setting, a);
+        if (s->s3_endpoint) /* The profile's own "s3 =" only ranks above its endpoint_url. */
+            set(&s->endpoint, tsm_str_of(s->s3_endpoint));
+        tsm_free(s->s3_endpoint);
+        s->s3_endpoint = NULL;
+        tsm_free(path);
+    }
+    s->has_services = s->services && read_section(tsm_buf_cstr(&texts[1]), "services", s->services,
+                                                  take_s3_endpoint, a);
+    tsm_buf_release(&texts[0]);
+    tsm_buf_release(&texts[1]);
 }
 
 int tsm_s3_account_find(const struct tsm_fs *fs, const char *profile, const char *region,
                         struct tsm_s3_account *a, struct tsm_err *err)
 {
     *a = (struct tsm_s3_account){0};
-    const char *name = profile ? profile : variable("AWS_PROFILE");
+    const char *name = profile ? profile : tsm_s3_variable("AWS_PROFILE");
+    name = name ? name : "default";
     int rc = TSM_OK;
-    if (!profile && variable("AWS_ACCESS_KEY_ID") && variable("AWS_SECRET_ACCESS_KEY")) {
-        a->keys.key = copy(variable("AWS_ACCESS_KEY_ID"));
-        a->keys.secret = copy(variable("AWS_SECRET_ACCESS_KEY"));
-        a->keys.token = copy(variable("AWS_SESSION_TOKEN"));
+    if (!profile && tsm_s3_variable("AWS_ACCESS_KEY_ID") &&
+        tsm_s3_variable("AWS_SECRET_ACCESS_KEY")) {
+        a->keys.key = copy(tsm_s3_variable("AWS_ACCESS_KEY_ID"));
+        a->keys.secret = copy(tsm_s3_variable("AWS_SECRET_ACCESS_KEY"));
+        a->keys.token = copy(tsm_s3_variable("AWS_SESSION_TOKEN"));
     } else {
         a->fs = fs;
         a->paths[0] = path_of_file(false);
         a->paths[1] = path_of_file(true);
-        a->profile = tsm_strdup(name ? name : "default");
+        a->profile = tsm_strdup(name);
         tsm_changed_begin(&a->changed, fs, (const char **)a->paths, 2);
         rc = read_files(a, a, err);
-        find_endpoint(a);
     }
-    const char *given = region ? region : variable("AWS_REGION");
-    given = given ? given : variable("AWS_DEFAULT_REGION");
-    if (given || !a->region)
-        set(&a->region, tsm_str_of(given ? given : "us-east-1"));
+    read_settings(fs, name, a);
+    const char *given = region ? region : tsm_s3_variable("AWS_REGION");
+    given = given ? given : tsm_s3_variable("AWS_DEFAULT_REGION");
+    if (given || !a->settings.region)
+        set(&a->settings.region, tsm_str_of(given ? given : "us-east-1"));
     if (rc != TSM_OK)
         tsm_s3_account_release(a);
     return rc;
@@ -299,8 +340,12 @@ void tsm_s3_account_release(struct tsm_s3_account *a)
     tsm_free(a->keys.key);
     tsm_free(a->keys.secret);
     tsm_free(a->keys.token);
-    tsm_free(a->region);
-    tsm_free(a->endpoint);
+    tsm_free(a->settings.region);
+    tsm_free(a->settings.endpoint);
+    tsm_free(a->settings.s3_endpoint);
+    tsm_free(a->settings.services);
+    tsm_free(a->settings.addressing_style);
+    tsm_free(a->settings.ignore_endpoints);
     tsm_free(a->paths[0]);
     tsm_free(a->paths[1]);
     tsm_free(a->command);

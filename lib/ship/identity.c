@@ -76,12 +76,13 @@ int tsm_ship_open(struct tsm_ship *s, struct tsm_err *err)
 {
     struct tsm_buf pools = {0};
     int rc = tsm_pool_open(&s->to, &s->pool, err);
-    if (rc == TSM_OK && s->pool->by_profile && s->data && tsm_is_data_dir(s->fs, s->data) &&
+    if (rc == TSM_OK && s->pool->by_settings && s->data && tsm_is_data_dir(s->fs, s->data) &&
         (rc = tsm_ship_read_note(s, POOLS, &pools, err)) == TSM_OK &&
         (s->to.endpoint = former_endpoint(s, &pools))) {
         tsm_ship_say(
             s, TSM_SHIP_NOTICE,
-            "%s stays at %s, not at the profile's endpoint_url; --endpoint names another place",
+            "%s stays at %s, not at the endpoint of the profile or of AWS_ENDPOINT_URL_S3; "
+            "--endpoint names another place",
             s->to.url, *s->to.endpoint ? s->to.endpoint : "Amazon");
         tsm_pool_free(s->pool);
         rc = tsm_pool_open(&s->to, &s->pool, err);

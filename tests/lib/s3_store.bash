@@ -7,7 +7,7 @@ prepare() {
     enter_test
     real_home=${real_home:-$HOME}
     unset AWS_PROFILE AWS_SESSION_TOKEN AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL
-    unset AWS_CONFIG_FILE
+    unset AWS_CONFIG_FILE AWS_ENDPOINT_URL_S3 AWS_IGNORE_CONFIGURED_ENDPOINT_URLS
     export HOME=$PWD AWS_ACCESS_KEY_ID=plantkey AWS_SECRET_ACCESS_KEY=plantsecret
     read -r port relay http < <(free_ports 3)
     mkdir pool

@@ -101,13 +101,13 @@ END
         'credential_process="./issue" "p" # why' '[p]' credential_process=false >>.aws/config
     signs 'config1 north' tsm-ship --list --to 's3://pool/plant?path-style&profile=p'
     signs 'p2 us-east-1' s3 --list --profile p
-    AWS_ACCESS_KEY_ID=variable AWS_SECRET_ACCESS_KEY=s signs 'variable us-east-1' s3 --list
+    AWS_ACCESS_KEY_ID=variable AWS_SECRET_ACCESS_KEY=s signs 'variable north' s3 --list
     grep -v credential_process .aws/config >other
     AWS_CONFIG_FILE=other signs 'last north' s3 --list
     printf '%s\n' '[default]' 'credential_process=./issue shared' >.aws/credentials
     signs 'shared3 north' s3 --list
     printf '%s\n' aws_access_key_id=first aws_secret_access_key=s >>.aws/credentials
-    signs 'first us-east-1' s3 --list
+    signs 'first north' s3 --list
 }
 
 @test "no command runs from a home that is a data directory, or in place of a role" {

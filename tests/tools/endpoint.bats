@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# tests/tools/endpoint.bats: endpoint_url of a profile. Each test has a network with only loopback.
+# tests/tools/endpoint.bats: where a bucket is sought. Each test has a network with only loopback.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test is a process; prepare sets root
 bats_require_minimum_version 1.5.0
 load ../lib/s3_store
@@ -51,7 +51,9 @@ ships() {
     ships $B --list --endpoint $B
     ships $B --list --to "s3://pool?endpoint=$B"
     AWS_ENDPOINT_URL=$B ships $B --list
-    AWS_ENDPOINT_URL_S3=$B ships $B --list
+    AWS_ENDPOINT_URL_S3=$B AWS_ENDPOINT_URL=$A ships $B --list
+    AWS_ENDPOINT_URL_S3=$B AWS_ENDPOINT_URL=$A ships $A --list --endpoint $A
+    AWS_ACCESS_KEY_ID=k AWS_SECRET_ACCESS_KEY=s ships $A --list
     config "endpoint_url = $A" 'sqs =' "  endpoint_url = $B" 'role_arn = unused'
     ships $A --list
     config 'sqs =' "  endpoint_url = $A" 's3 =' "  endpoint_url = $B"
@@ -64,13 +66,14 @@ ships() {
     config 'endpoint_url = http://localhost:9001'
     ships $A -d data --backup one
     asks $A tsm-ship --to s3://pool --list | grep one
-    asks $A tsm-ship --to s3://pool --list --endpoint $A | grep one
+    asks $A tsm-ship --to s3://pool --list --endpoint http://localhost:9001 | grep one
 }
 
 @test "a pool stays where it is when the profile changes" {
     ships $A -d data --backup one
     config "endpoint_url = $B"
     ships $A -d data --backup two
+    AWS_ENDPOINT_URL_S3=$B ships $A -d data --backup two
     ships $B -d data --backup one --to s3://pool/new
     find data -type f -exec touch -d '1 week ago' {} +
     ships $A -d data --evict
@@ -79,7 +82,7 @@ ships() {
     ships $A -d data --backup three
 }
 
-@test "a pool without an endpoint stays so, as do keys of the environment" {
+@test "a pool without an endpoint stays so" {
     # In this network the mock has the default endpoint's name.
     name=s3.us-east-1.amazonaws.com
     echo "127.0.0.1 $name" >hosts
@@ -90,7 +93,7 @@ ships() {
     wait_until grep -q ready 9003.log
     inside+=(unshare -m sh -c 'mount --bind hosts /etc/hosts && exec "$@"' -)
     export SSL_CERT_FILE=pem
-    AWS_ACCESS_KEY_ID=k AWS_SECRET_ACCESS_KEY=s ships 9003 -d data --backup one
+    AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true ships 9003 -d data --backup one
     find data -type f -exec touch -d '1 week ago' {} +
     ships 9003 -d data --evict
     asks 9003 tsm-query -d data -b db 'SELECT sum(x) FROM m WHERE x < 0.5'
