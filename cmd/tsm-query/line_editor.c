@@ -1,7 +1,6 @@
 /* tsm-query/line_editor.c: libedit's functions, found when they are needed. */
 #include "tsm-query/line_editor.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <histedit.h>
 #include <poll.h>
@@ -17,6 +16,7 @@
 #include "base/sort.h"
 #include "result/cell_text.h"
 #include "sys/dlopen_note.h"
+#include "sys/functions.h"
 #include "sys/ruler.h"
 #include "base/banned.h"
 
@@ -46,6 +46,7 @@ TSM_DLOPEN_NOTE("shell", "editing and history in a shell", SONAME);
 enum { HISTORY_LINES = 1000, MARK_LENGTH = sizeof PASTE_END - 1, PASTE_GAP_MS = 20 };
 
 struct tsm_line_editor {
+    /* The functions come first, as load() fills the struct from its start. */
 #define X(name) __typeof__(name) *name; /* NOLINT(bugprone-macro-parentheses): a declaration */
     FUNCTIONS(X)
 #undef X
@@ -65,19 +66,11 @@ struct tsm_line_editor {
 
 static bool load(struct tsm_line_editor *e)
 {
-    void *library = dlopen(SONAME, RTLD_NOW | RTLD_NODELETE);
-    if (!library)
-        return false;
-    bool complete = true;
-    void *function;
-#define X(name)                       \
-    function = dlsym(library, #name); \
-    complete = complete && function;  \
-    memcpy(&e->name, &function, sizeof function);
-    FUNCTIONS(X)
+#define X(name) #name,
+    static const char *const names[] = {FUNCTIONS(X)};
 #undef X
-    dlclose(library);
-    return complete;
+    return tsm_functions_load(SONAME, names, sizeof names / sizeof *names, e,
+                              "lines cannot be edited", NULL) == TSM_OK;
 }
 
 /* ---- keys and pastes ------------------------------------------------------------------------- */

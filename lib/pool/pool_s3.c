@@ -18,6 +18,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/base64.h"
 #include "base/bytes.h"
 #include "base/time.h"
 #include "base/wait.h"
@@ -327,11 +328,11 @@ static int run_object(struct request *r, const char *name, struct tsm_err *err)
 /* ---- the functions of a pool ----------------------------------------------------------------- */
 
 struct sums {
-    char md5[2 * MD5_SIZE], crc[4 * CRC_SIZE]; /* in base64 */
-    char hex[2 * MD5_SIZE + 1];                /* the MD5 */
+    struct tsm_buf md5, crc;    /* in base64 */
+    char hex[2 * MD5_SIZE + 1]; /* the MD5 */
 };
 
-/* The MD5 is only computed if the store needs it. */
+/* The MD5 is only computed if the store needs it. After a success, the caller releases the texts. */
 static int sums_of(const struct s3 *s, const struct tsm_map_file *m, struct sums *sums,
                    struct tsm_err *err)
 {
@@ -352,11 +353,14 @@ static int sums_of(const struct s3 *s, const struct tsm_map_file *m, struct sums
     if (!good)
         return tsm_err_set(err, TSM_EIO, "libcrypto computes no MD5");
     tsm_put_be32(crc, sum);
-    c->EVP_EncodeBlock((unsigned char *)sums->md5, md5, MD5_SIZE);
-    c->EVP_EncodeBlock((unsigned char *)sums->crc, crc, CRC_SIZE);
+    int rc = tsm_map_check(m, TSM_OK, err);
+    if (rc != TSM_OK)
+        return rc;
+    tsm_base64_encode(&sums->md5, tsm_str((const char *)md5, MD5_SIZE));
+    tsm_base64_encode(&sums->crc, tsm_str((const char *)crc, CRC_SIZE));
     for (size_t i = 0; i < MD5_SIZE; i++)
         snprintf(sums->hex + 2 * i, 3, "%02x", md5[i]);
-    return tsm_map_check(m, TSM_OK, err);
+    return TSM_OK;
 }
 
 struct comparison {
@@ -393,15 +397,16 @@ static int read_back(struct s3 *s, const char *name, const struct tsm_map_file *
 static int put_once(struct s3 *s, const char *name, const struct tsm_map_file *m, bool *again,
                     struct tsm_err *err)
 {
-    struct sums sums;
+    struct sums sums = {0};
     *again = false;
     int rc = sums_of(s, m, &sums, err);
     if (rc != TSM_OK)
         return rc;
-    struct request r = {.s3 = s,
-                        .transfer = {.method = "PUT", .body = m},
-                        .md5 = s->crc == CRC_CHECKED ? NULL : sums.md5,
-                        .crc = s->crc == CRC_OFFERED || s->crc == CRC_CHECKED ? sums.crc : NULL};
+    struct request r = {
+        .s3 = s,
+        .transfer = {.method = "PUT", .body = m},
+        .md5 = s->crc == CRC_CHECKED ? NULL : tsm_buf_cstr(&sums.md5),
+        .crc = s->crc == CRC_OFFERED || s->crc == CRC_CHECKED ? tsm_buf_cstr(&sums.crc) : NULL};
     rc = run_object(&r, name, err);
     /* Stores have no common words for a checksum that they do not want, or miss. */
     bool declined = r.crc && rc == TSM_EIO && !is_mismatch(&r.transfer) &&
@@ -412,6 +417,8 @@ static int put_once(struct s3 *s, const char *name, const struct tsm_map_file *m
     bool doubtful = r.md5 && !r.encrypted && !s->opaque_etags &&
                     strlen(r.etag) == strlen(sums.hex) && strcasecmp(r.etag, sums.hex) != 0;
     rc = finish(&r, name, rc, err);
+    tsm_buf_release(&sums.md5);
+    tsm_buf_release(&sums.crc);
     return rc == TSM_OK && doubtful ? read_back(s, name, m, err) : rc;
 }
 

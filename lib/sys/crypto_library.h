@@ -15,7 +15,6 @@
     X(EVP_DigestFinal_ex)       \
     X(EVP_DigestInit_ex)        \
     X(EVP_DigestUpdate)         \
-    X(EVP_EncodeBlock)          \
     X(EVP_MD_CTX_free)          \
     X(EVP_MD_CTX_new)           \
     X(EVP_md5)                  \
