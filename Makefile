@@ -63,7 +63,7 @@ PKG_CONFIG ?= pkg-config
 # msgpack-c has this name since its version 6.
 MSGPACK_MODULE := $(if $(shell $(PKG_CONFIG) --exists msgpack-c 2>/dev/null || $(PKG_CONFIG) --modversion msgpack 2>/dev/null),msgpack,msgpack-c)
 MSGPACK = $(if $(filter msgpack,$(MSGPACK_MODULE)),-lmsgpackc,-lmsgpack-c)
-MODULES = zlib libdeflate snappy liblz4 libzstd libxxhash libpcre2-8 yaml-0.1 libmicrohttpd libcurl jansson yajl $(MSGPACK_MODULE) libjwt \
+MODULES = zlib libdeflate snappy liblz4 libzstd libxxhash re2 yaml-0.1 libmicrohttpd libcurl jansson yajl $(MSGPACK_MODULE) libjwt \
 	libarchive libedit openssl gnutls libcrypt
 MODULE_FLAGS := $(filter -I/% -L/%,$(shell $(PKG_CONFIG) --cflags --libs $(MODULES) 2>/dev/null))
 # yajl names the folder of its headers, but they include each other as <yajl/...>.
@@ -87,15 +87,18 @@ else
 LIBRAFT_A := $(call archive,libraft.a)
 endif
 
-# libsnappy is C++, whose runtime takes a filter 2 ms at each start unless both are linked in. SNAPPY=-lsnappy: the shared one.
-# --gc-sections drops the unused parts of that runtime, one of which needs glibc 2.36.
+# libsnappy and RE2 are C++, whose runtime takes a filter 2 ms at each start unless all three are linked in.
+# SNAPPY=-lsnappy: the shared ones. --gc-sections drops the unused parts of that runtime, one of which needs glibc 2.36.
 ifndef SNAPPY
-SNAPPY := $(if $(and $(if $(SANITIZER),,static),$(call archive,libstdc++.a),$(call archive,libsnappy.a)),-l:libsnappy.a \
+SNAPPY := $(if $(and $(if $(SANITIZER),,static),$(call archive,libstdc++.a),$(call archive,libsnappy.a),$(call archive,libre2.a)),-l:libsnappy.a \
 	-l:libstdc++.a -static-libgcc -Wl$(comma)--gc-sections,-lsnappy)
 endif
+# Since 2023, RE2 needs dozens of Abseil's libraries, which pkg-config names in no usable order.
+RE2_LIBRARIES := $(filter -lre2 -labsl%,$(shell $(PKG_CONFIG) --static --libs re2 2>/dev/null))
+RE2 = $(if $(filter -l:%,$(SNAPPY)),-Wl$(comma)--start-group $(RE2_LIBRARIES:-l%=-l:lib%.a) -Wl$(comma)--end-group,$(RE2_LIBRARIES) -lstdc++)
 override CPPFLAGS += $(LIBRAFT_FLAGS) $(filter -I%,$(MODULE_FLAGS))
 override LDFLAGS += $(filter -L%,$(MODULE_FLAGS))
-override LDLIBS += -lz -ldeflate $(SNAPPY) -llz4 -lzstd -lpcre2-8 -lyaml $(LIBRAFT_A) -lmicrohttpd -lgnutls -ljansson -lyajl $(MSGPACK) -ljwt -lssl -lcrypto -lcrypt -lm
+override LDLIBS += -lz -ldeflate $(RE2) $(SNAPPY) -llz4 -lzstd -lyaml $(LIBRAFT_A) -lmicrohttpd -lgnutls -ljansson -lyajl $(MSGPACK) -ljwt -lssl -lcrypto -lcrypt -lm
 
 ifneq ($(SANITIZER),)
 override CFLAGS += -fsanitize=$(SANITIZER) -fno-sanitize-recover=all -fno-omit-frame-pointer
@@ -108,7 +111,7 @@ CCACHE =
 WITH_CCACHE = CCACHE="$$(command -v ccache)"
 RELOCATABLE = $(if $(CCACHE),'-fdebug-prefix-map=$(CURDIR)=.')
 
-LIB_SOURCES := $(sort $(shell find lib -name "*.c"))
+LIB_SOURCES := $(sort $(shell find lib -name "*.c" -o -name "*.cc"))
 PROGRAMS := $(notdir $(sort $(wildcard cmd/*)))
 UNIT_TESTS := $(patsubst tests/unit/%.c,%,$(sort $(wildcard tests/unit/test_*.c)))
 UNIT_SUPPORT := $(filter-out $(wildcard tests/unit/test_*.c),$(wildcard tests/unit/*.c))
@@ -123,7 +126,7 @@ PARALLEL = $(if $(findstring j,$(firstword -$(MAKEFLAGS))),,-j$(shell nproc))
 # $(call brief,WORD) before a command prints the word and the target instead.
 brief = $(if $(filter 1,$(V)),,@$(if $(findstring s,$(firstword -$(MAKEFLAGS))),,echo '  $(1) $@';))
 
-LIB_OBJECTS := $(LIB_SOURCES:%.c=$(BUILD)/%.o)
+LIB_OBJECTS := $(patsubst %,$(BUILD)/%.o,$(basename $(LIB_SOURCES)))
 LIB := $(BUILD)/libtsmkit.a
 
 .PHONY: all demo test test-all coverage check unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
@@ -146,6 +149,12 @@ $(READY): Makefile scripts/prerequisites.sh $(wildcard $(LIBRAFT_A)) | $(FETCHED
 $(BUILD)/%.o: %.c Makefile | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,CC)$(CCACHE) $(CC) $(CPPFLAGS) $(CFLAGS) $(RELOCATABLE) -MMD -MP -MT '$$(BUILD)/$*.o' -c -o $@ $<
+
+# A .cc file makes a C++ library callable from C. The same compiler takes it, with the flags that are not for C alone.
+for_cxx = -std=c++17 -fno-exceptions $(filter-out -std=% -W%-prototypes -Werror=implicit%,$(1))
+$(BUILD)/%.o: %.cc Makefile | $(READY)
+	@mkdir -p $(@D)
+	$(call brief,CC)$(CCACHE) $(CC) $(CPPFLAGS) $(call for_cxx,$(CFLAGS)) $(RELOCATABLE) -MMD -MP -MT '$$(BUILD)/$*.o' -c -o $@ $<
 
 $(BUILD)/lib/%.o $(BUILD)/cmd/%.o: private override CFLAGS += $(if $(filter-out no,$(WERROR)),-Werror)
 # Optimizing the test functions takes longer than it saves.
@@ -277,20 +286,22 @@ $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o
 	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 # ---- Debian packages ----------------------------------------------------------------------------
-DEBIAN_LIBRARIES = libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libzstd-dev libxxhash-dev libpcre2-dev libyaml-dev libmicrohttpd-dev \
+DEBIAN_LIBRARIES = libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libzstd-dev libxxhash-dev libre2-dev libyaml-dev libmicrohttpd-dev \
 	libcurl4-openssl-dev libjansson-dev libyajl-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libgnutls28-dev libcrypt-dev
 # Another flavour of libcurl or pkg-config, or InfluxData's client, would conflict with these.
 DEBIAN_PRESENT = $(shell $(PKG_CONFIG) --exists libcurl 2>/dev/null && echo libcurl4-openssl-dev) \
 	$(if $(filter /usr/bin/% /bin/%,$(shell command -v $(PKG_CONFIG))),pkgconf) \
 	$(shell $(PKG_CONFIG) --exists msgpack-c 2>/dev/null && echo libmsgpack-dev) \
 	$(if $(wildcard /usr/bin/influx),influxdb-client)
-DEBIAN_BUILD = gcc pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
+DEBIAN_BUILD = gcc g++ pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
 DEBIAN_CHECK = $(DEBIAN_BUILD) libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
 	python3 procps openssl python3-msgpack
 DEBIAN_ROOTFS = binutils ca-certificates curl influxdb influxdb-client less mawk procps wget
 DEBIAN_TEST = $(DEBIAN_CHECK) ccache clang lld libclang-rt-dev python3-influxdb python3-pandas postgresql prometheus nginx-light \
 	libfaketime mosquitto mosquitto-clients strace iproute2 iptables chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS) \
-	$(DEBIAN_ROOTFS) buildah umoci bubblewrap iproute2 python3-yaml $(DEBIAN_COMPOSE)
+	$(DEBIAN_ROOTFS) buildah umoci bubblewrap iproute2 python3-yaml $(DEBIAN_COMPOSE) $(DEBIAN_RELEASES)
+# What only the earlier releases need, which the upgrade tests build.
+DEBIAN_RELEASES = libpcre2-dev
 # Chromium depends on a session bus. apt's first choice brings the system bus, which cannot be disabled.
 DEBIAN_DBUS = $(if $(wildcard /usr/bin/dbus-daemon),,dbus-x11)
 DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy libcmocka-dev cppcheck shellcheck pyflakes3 \
@@ -301,7 +312,7 @@ DEBIAN_CROSS = $(DEBIAN_DEB) ccache patchelf crossbuild-essential-arm64 \
 DEBIAN_ROOTS = mmdebstrap debian-archive-keyring
 DEBIAN_TORTURE = bindfs exfat-fuse exfatprogs e2fsprogs mount
 DEBIAN_BENCH = $(DEBIAN_TEST) victoria-metrics
-DEBIAN_ARM64 = $(DEBIAN_BUILD) $(if $(filter __aarch64__,$(MACROS)),,gcc-aarch64-linux-gnu) qemu-user
+DEBIAN_ARM64 = $(DEBIAN_BUILD) $(if $(filter __aarch64__,$(MACROS)),,g++-aarch64-linux-gnu) qemu-user
 DEBIAN_COMPOSE = $(if $(shell command -v docker-compose),,docker-compose)
 DEBIAN_NPM = $(if $(shell command -v npm),,nodejs npm)
 
@@ -417,9 +428,13 @@ $(FUZZ_BUILD)/%.o: %.c Makefile | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,CC)$(CCACHE) clang $(CPPFLAGS) $(FUZZ_FLAGS) $(RELOCATABLE) -MMD -MP -c -o $@ $<
 
+$(FUZZ_BUILD)/%.o: %.cc Makefile | $(READY)
+	@mkdir -p $(@D)
+	$(call brief,CC)$(CCACHE) clang $(CPPFLAGS) $(call for_cxx,$(FUZZ_FLAGS)) -fno-sanitize=vptr,function $(RELOCATABLE) -MMD -MP -c -o $@ $<
+
 $(FUZZ_BUILD)/lib/page/page.o: $(PAGE)
 
-$(FUZZ_BUILD)/libtsmkit.a: $(LIB_SOURCES:%.c=$(FUZZ_BUILD)/%.o)
+$(FUZZ_BUILD)/libtsmkit.a: $(LIB_OBJECTS:$(BUILD)/%=$(FUZZ_BUILD)/%)
 $(FUZZ_BUILD)/libunit.a: $(UNIT_SUPPORT:%.c=$(FUZZ_BUILD)/%.o)
 
 # The suite "sanitized": unit tests, linked with the fuzzers' library for its ASan and UBSan.
@@ -459,7 +474,7 @@ pictures: deps-test
 	PICTURES="$(CURDIR)/docs" BUILD="$(abspath $(BUILD))" bats -f picture tests/tools/shell.bats
 
 format:
-	clang-format -i $$(find lib cmd tests -name '*.[ch]')
+	clang-format -i $$(find lib cmd tests -name '*.[ch]' -o -name '*.cc')
 
 COMMANDS = $(PROGRAMS) tsm-switch
 MAN1 := $(notdir $(wildcard docs/man/*.1))
@@ -544,7 +559,7 @@ ARCHITECTURES ?= amd64 arm64
 DIST = VERSION=$(VERSION) ROOTS='$(ROOTS)' ARCHITECTURES='$(ARCHITECTURES)' unshare --mount bash
 dist:
 	$(call need,$(DEBIAN_ROOTS) qemu-user-static binutils buildah git)
-	@$(DIST) dist/build.sh '$(DEBIAN_CROSS)' '$(filter-out gcc,$(DEBIAN_BUILD)) $(DEBIAN_ROOTFS)'
+	@$(DIST) dist/build.sh '$(DEBIAN_CROSS)' '$(filter-out gcc g++,$(DEBIAN_BUILD)) $(DEBIAN_ROOTFS)'
 
 test-dist:
 	$(call need,$(DEBIAN_ROOTS) qemu-user-static buildah binutils bubblewrap curl iproute2 jq openssl)

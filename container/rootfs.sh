@@ -17,7 +17,7 @@ ARCHITECTURE=$(dpkg --print-architecture)
 DATA_PACKAGES=(base-files libc-bin "libc6:$ARCHITECTURE" ncurses-base tzdata)
 DATA='/(common-licenses|gconv|locale/C.utf8|lib/terminfo|share/terminfo|zoneinfo)/'
 # Their code is compiled into tsmkit's programs.
-BUILT_IN=(libjs-dygraphs {libsnappy-dev,libstdc++6,libxxhash-dev}":$ARCHITECTURE")
+BUILT_IN=(libjs-dygraphs {libre2-dev,libsnappy-dev,libstdc++6,libxxhash-dev}":$ARCHITECTURE")
 
 taken=()
 

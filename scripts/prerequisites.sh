@@ -23,11 +23,11 @@ suggest_packages() {
     if command -v apt-get >/dev/null; then
         return
     elif command -v dnf >/dev/null; then
-        complain "to install: sudo dnf install gcc pkgconf-pkg-config$(
+        complain "to install: sudo dnf install gcc gcc-c++ pkgconf-pkg-config$(
             printf " 'pkgconfig(%s)'" "$@" | sed "s/'pkgconfig(msgpack[-c]*)'/msgpack-devel/")"
     elif command -v pacman >/dev/null; then
         complain "to install: sudo pacman -S --needed gcc pkgconf $(echo "$*" | sed -E '
-            s/lib(lz4|zstd|xxhash|curl|pcre2)(-8)?/\1/g; s/yaml-0.1/libyaml/
+            s/lib(lz4|zstd|xxhash|curl)/\1/g; s/yaml-0.1/libyaml/
             s/libcrypt/libxcrypt/; s/msgpack(-c)?/msgpack-c/')"
     fi
 }
@@ -41,6 +41,11 @@ case $(expand __SIZEOF_POINTER__) in
 *) complain "tsmkit needs a 64-bit system: '${COMPILE%% -std=*}' builds 32-bit programs" ;;
 esac
 [ $failed = 0 ] || exit 1
+
+if ! eval "${COMPILE%% -std=*}" -std=c++17 -include string_view -E -x c++ /dev/null >/dev/null 2>&1; then
+    complain "tsmkit needs g++ for RE2: '${COMPILE%% -std=*}' cannot compile C++17"
+    suggest_packages "$@"
+fi
 
 if command -v "$PKG_CONFIG" >/dev/null; then
     missing=

@@ -9,12 +9,12 @@ number=0 failed=0 wanted=" $* "
 BASELINE=f4489fb7 # release 0.3.0
 # A source archive may also be unpacked inside another project's repository.
 if in_git=$(git ls-files --error-unmatch tests/lint.sh 2>/dev/null); then
-    mapfile -t c_files < <(git ls-files '*.c' '*.h')
+    mapfile -t c_files < <(git ls-files '*.c' '*.cc' '*.h')
     mapfile -t shell_files < <(git ls-files '*.sh' '*.bats' .ci/run completions scripts)
     mapfile -t man_pages < <(git ls-files 'docs/man/*')
 fi
 WITHOUT_GIT=' analysis no_globals tour time_budget lifecycle_scripts '
-SLOW=' analysis c_lint no_circles no_globals ' # these take minutes, or need the build
+SLOW=' analysis c_lint cxx_lint no_circles no_globals ' # these take minutes, or need the build
 
 # check NAME COMMAND…: the command passes when it exits 0; what it prints is shown when it does not.
 # With status 77 it is skipped, and its last line says why. Status 78: it applies to no file.
@@ -85,7 +85,7 @@ new_files() {
     files=()
     while IFS= read -r file; do
         case $language:$file in
-        c:*.[ch] | python:*.py | node:*.js | node:*.[cm]js) files+=("$file") ;;
+        c:*.[ch] | c++:*.cc | python:*.py | node:*.js | node:*.[cm]js) files+=("$file") ;;
         *) head -n 1 "$file" | grep -qE "^#!.*\b${language}3?\b" && files+=("$file") ;;
         esac
     done < <(git ls-files -z -- "$@" | tr '\0' '\n' | grep -Fx -- "$added")
@@ -127,6 +127,14 @@ c_lint() {
     new_files c
     mapfile -t flags < <(preprocessor_flags)
     each_c_file .clang-tidy clang-tidy --quiet {} -- -fno-caret-diagnostics "${flags[@]}"
+}
+
+# Without the cache, which reads only C.
+cxx_lint() {
+    local flags
+    new_files c++
+    mapfile -t flags < <(make_words "-std=c++17 -fno-exceptions \$(CPPFLAGS)")
+    clang-tidy --quiet "${files[@]}" -- -fno-caret-diagnostics "${flags[@]}"
 }
 
 python_lint() {
@@ -340,6 +348,7 @@ check "cppcheck finds nothing" analysis
 check "shellcheck finds nothing" scripts
 check "actionlint finds nothing" workflows
 check "clang-tidy finds nothing in new C" c_lint
+check "clang-tidy finds nothing in C++" cxx_lint
 check "ruff or pyflakes finds nothing in new Python" python_lint
 check "mypy finds nothing in new Python source" python_types
 check "eslint finds nothing in new JavaScript" javascript_lint

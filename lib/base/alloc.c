@@ -111,9 +111,9 @@ void tsm_zlib_free(void *ctx, void *p)
 }
 
 /*
- * libsnappy is C++, whose operator new throws when there is no memory, and nobody here would catch
- * that. C++ lets a program replace its operators new and delete; these end the process as
- * everything else does. The names are those of a size_t that is an unsigned long.
+ * libsnappy and RE2 are C++, whose operator new throws when there is no memory, and nobody here
+ * would catch that. C++ lets a program replace its operators new and delete; these end the process
+ * as everything else does. The names are those of a size_t that is an unsigned long.
  */
 void *tsm_operator_new(size_t size) __asm__("_Znwm");
 void tsm_operator_delete(void *p) __asm__("_ZdlPv");

@@ -3,18 +3,16 @@
  */
 #include "influxql/regex_words.h"
 
-#include <stdlib.h>
-
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/map.h"
-#include "base/utf8.h"
 
 #include "base/banned.h"
 
 enum { NESTING_MAX = 50, ROOM = 1 << 16 };
+#define ESCAPED " !\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~"
 
 struct tsm_regex_words {
     bool begins, ends; /* the pattern begins with ^, ends with $ */
@@ -57,26 +55,16 @@ static void add(struct list *l, struct tsm_str word)
     l->items[l->n++] = word;
 }
 
-/* Reads one character that stands for itself. */
+/* Reads a byte that stands for itself, or punctuation behind a backslash. */
 static bool literal(struct parser *p, struct tsm_buf *out)
 {
-    if (p->p == p->end)
+    const char *at = p->p + starts(p, "\\");
+    if (at >= p->end || !*at)
         return false;
-    char c = *p->p;
-    if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')) {
-        tsm_buf_byte(out, (uint8_t)c);
-        p->p++;
-    } else if (starts(p, "\\x{")) {
-        char *to, text[4];
-        size_t n = tsm_utf8_encode((uint32_t)strtoul(p->p + 3, &to, 16), text);
-        tsm_buf_add(out, text, n);
-        p->p = to + 1;
-    } else if (starts(p, "\\{")) {
-        tsm_buf_byte(out, '{');
-        p->p += 2;
-    } else {
+    if (at > p->p ? !strchr(ESCAPED, *at) : strchr("()[{|.*+?^$", *at) != NULL)
         return false;
-    }
+    tsm_buf_byte(out, (uint8_t)*at);
+    p->p = at + 1;
     return true;
 }
 
@@ -117,8 +105,8 @@ static struct list sequence(struct parser *p)
             ;
         if (text.len) {
             add(&next, tsm_arena_str(p->texts, tsm_buf_view(&text)));
-        } else if (starts(p, "(?:") && p->depth < NESTING_MAX) {
-            p->p += 3;
+        } else if (starts(p, "(") && p->depth < NESTING_MAX) {
+            p->p += starts(p, "(?:") ? 3 : 1; /* After any other "(?", the group fails. */
             p->depth++;
             next = choice(p);
             p->depth--;
@@ -174,12 +162,11 @@ static void make_filter(struct tsm_regex_words *w)
             w->lacks[(uint8_t)w->list[k].p[i]] &= ~((uint64_t)1 << (8 * i + k % 8));
 }
 
-struct tsm_regex_words *tsm_regex_words_new(struct tsm_str rewritten)
+struct tsm_regex_words *tsm_regex_words_new(struct tsm_str pattern)
 {
     struct tsm_regex_words *w = tsm_calloc(1, sizeof *w);
-    char *text = tsm_strndup(rewritten.p, rewritten.n); /* strtoul() needs an end */
-    struct parser p = {.texts = &w->texts, .p = text, .end = text + rewritten.n};
-    p.room = 2 * rewritten.n + ROOM + rewritten.n * sizeof(struct tsm_str);
+    struct parser p = {.texts = &w->texts, .p = pattern.p, .end = pattern.p + pattern.n};
+    p.room = 2 * pattern.n + ROOM + pattern.n * sizeof(struct tsm_str);
     w->begins = starts(&p, "^");
     p.p += w->begins;
     w->ends = p.p < p.end && p.end[-1] == '$';
@@ -192,7 +179,6 @@ struct tsm_regex_words *tsm_regex_words_new(struct tsm_str rewritten)
         put(w, words.items[i]);
     w->list = words.items;
     w->nlist = words.n;
-    tsm_free(text);
     if (ok && !w->begins && !w->ends)
         make_filter(w);
     if (ok)

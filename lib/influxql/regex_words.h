@@ -12,9 +12,9 @@
 
 struct tsm_regex_words;
 
-/* From a pattern that regex_syntax.h has written. NULL: it is more than a list of words. Any
+/* From a pattern in valid UTF-8. NULL: it is more than a list of words, or has a mistake. Any
  * number of threads may match with the result. */
-struct tsm_regex_words *tsm_regex_words_new(struct tsm_str rewritten);
+struct tsm_regex_words *tsm_regex_words_new(struct tsm_str pattern);
 void tsm_regex_words_free(struct tsm_regex_words *w); /* NULL is allowed */
 bool tsm_regex_words_match(const struct tsm_regex_words *w, struct tsm_str s);
 /* As tsm_regex_whole_words(). */

@@ -17,7 +17,7 @@ done <"$notices/VERSIONS"
 for text in GPL-2 GPL-3 LGPL-2.1 LGPL-3 MPL-2.0 Apache-2.0; do
     [ -s "$archived/common-licenses/$text" ] || fail "no text of $text"
 done
-for compiled_in in dygraphs gcc-12 raft snappy xxhash; do has_source "$compiled_in "; done
+for compiled_in in dygraphs gcc-12 raft re2 snappy xxhash; do has_source "$compiled_in "; done
 
 # Each program and library is tsmkit's own, or has the name of a file in a Debian package.
 files=$(find "$tree" -type f \( -name '*.so*' -o -perm -u+x \) -printf '%f\n' |

@@ -205,13 +205,13 @@ pin() {
 @test "on Fedora and Arch, the build prints the command that installs what it needs" {
     rm bin/apt-get
     ln -s "$(command -v sed)" "$(command -v tail)" bin
-    check=(env PATH="$PWD/bin" COMPILE=cc /bin/sh scripts/prerequisites.sh libpcre2-8 msgpack-c)
+    check=(env PATH="$PWD/bin" COMPILE=cc /bin/sh scripts/prerequisites.sh libzstd re2 msgpack-c)
     stand_in pacman
     run -1 "${check[@]}"
-    [[ $output == *"sudo pacman -S --needed gcc pkgconf pcre2 msgpack-c" ]]
+    [[ $output == *"sudo pacman -S --needed gcc pkgconf zstd re2 msgpack-c" ]]
     stand_in dnf
     run -1 "${check[@]}"
-    [[ $output == *"sudo dnf install gcc "*" 'pkgconfig(libpcre2-8)' msgpack-devel" ]]
+    [[ $output == *"sudo dnf install gcc "*" 'pkgconfig(re2)' msgpack-devel" ]]
 }
 
 @test "libraft comes from apt's sources if they have the version, and then from apt's cache" {

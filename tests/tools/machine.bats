@@ -142,6 +142,13 @@ libraft() {
     [ "$output" = "tsmkit needs a 64-bit system: 'gcc -m32' builds 32-bit programs" ]
 }
 
+@test "a compiler without C++ stops the build" {
+    printf '%s\n' '#!/bin/sh' 'case $* in *c++*) exit 1 ;; esac' 'exec gcc "$@"' >only-c
+    chmod +x only-c
+    run -2 build CC="$PWD/only-c" APT=
+    [[ ${lines[0]} == "tsmkit needs g++ for RE2"* ]]
+}
+
 @test "without apt, the build names all that is missing at once" {
     mkdir modules
     for folder in $(pkg-config --variable pc_path pkg-config | tr : ' '); do

@@ -342,7 +342,7 @@ static void killed_in_every_phase(void **state)
     } cases[] = {
         {"SELECT v FROM m WHERE v = 1", " AND v = 1", ""},
         {"SELECT v FROM /a/", ",/a.*b/", ""},
-        {"SELECT v FROM /", "(a|b)?c*", "/"},
+        {"SELECT v FROM /", "ab|", "c/"},
         {"SELECT max(v)", ", mean(v)", " FROM m"},
         {"SELECT mean(*) FROM wide", " ", ""},
         {"SELECT * FROM many", " ", ""},

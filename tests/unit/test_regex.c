@@ -9,10 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/account.h"
+#include "base/buf.h"
 #include "influxql/regex.h"
-#include "influxql/regex_states.h"
-#include "influxql/regex_syntax.h"
 
 static struct tsm_regex *compile(const char *pattern)
 {
@@ -64,7 +63,7 @@ static const char *const cases[][14] = {
     {"^a{2,3}$", "aa", "aaa", NULL, "a", "aaaa", NULL},
     {"a{,2}", "a{,2}", NULL, "aa", NULL},
     {"^((a{500})*){2}$", "", NULL, "a", NULL},
-    {"^((a{1000}){0}b){2}(c{1000}|d)$", "bbd", NULL, "b", NULL},
+    {"^((a{500}){0}b){2}(c{1000}|d)$", "bbd", NULL, "b", NULL},
     {"a{x", "a{x", NULL, "a", NULL},
     {"^(a|b)*c$", "c", "abc", NULL, "ad", NULL},
     {"^(?P<x>a)(?P<x2>b)$", "ab", NULL, "a", NULL},
@@ -76,7 +75,17 @@ static const char *const cases[][14] = {
     {"#", "#", NULL, "x", NULL},
     {"[\\D]+?[\\S]??\\D", "\xc3\x84\xe2\x82\xac", "\xce\xb1\xce\xb1", NULL, "1", NULL},
     {"\xef\xbf\xbd", "\xff", "\xef\xbf\xbd", NULL, "x", NULL},
+    {"^[\xef\xbf\xbd]{3}$", "\xed\xa0\x80", NULL, "\xed\x9f\xbf", NULL},
+    /* where RE2 alone would differ */
+    {"a|[aA]", "a", "A", NULL, "b", NULL},
+    {"^(xa|x(?i:a))$", "xa", "xA", NULL, "XA", NULL},
+    {"\\B", "ab", "\xc3\xa4", NULL, "a", "x\xc3\xa4y", NULL},
+    {"\\B\\Q|)", "-|)", NULL, "a|)", NULL},
+    {"^[]|(?<[:digit:]|]$|\\Q\\C|\\E|\\|x", "|", "<", "1", "\\C|", "|x", NULL, ":", ")", NULL},
     /* lists of words */
+    {"^a\\$", "a$", "a$b", NULL, "a", "a\\", NULL},
+    {"^a\\\\$", "a\\", NULL, "a$", "a\\$", NULL},
+    {"^(\xc3\xa4|a]|\\-\\/})$", "\xc3\xa4", "a]", "-/}", NULL, "a", NULL},
     {"^(a|b\\.c|\\x{e4}|)$", "a", "b.c", "\xc3\xa4", "", NULL, "b", "bxc", "ab", "a\n", NULL},
     {"^(?:(x|y)(1|2{)z|w)$", "x1z", "y2{z", "w", NULL, "x1", "xz", "x3z", "w1", NULL},
     {"^a(b|c)", "ab", "acd", NULL, "xab", "a", NULL},
@@ -103,99 +112,51 @@ static void test_matches(void **state)
     }
 }
 
-static struct tsm_regex_states *states_of(const char *pattern)
-{
-    struct tsm_buf b = {0};
-    assert_int_equal(tsm_regex_rewrite(tsm_str_of(pattern), &b, NULL), TSM_OK);
-    struct tsm_regex_states *m = tsm_regex_states_new(tsm_buf_view(&b), NULL);
-    if (!m)
-        fail_msg("/%s/ has no states", pattern);
-    tsm_buf_release(&b);
-    return m;
-}
-
-/* The same without PCRE2's steps. */
-static void test_states_match(void **state)
-{
-    (void)state;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct tsm_regex_states *m = states_of(cases[i][0]);
-        int want = 1;
-        for (size_t k = 1; cases[i][k] || want; k++) {
-            if (!cases[i][k]) {
-                want = 0;
-                continue;
-            }
-            struct tsm_buf clean = {0};
-            tsm_utf8_clean(&clean, tsm_str_of(cases[i][k]));
-            if (tsm_regex_states_match(m, tsm_buf_view(&clean)) != want)
-                fail_msg("/%s/ on '%s': not %d", cases[i][0], cases[i][k], want);
-            tsm_buf_release(&clean);
-        }
-        tsm_regex_states_free(m);
-    }
-}
-
 static unsigned next_random(uint64_t *seed)
 {
     *seed = *seed * 6364136223846793005u + 1442695040888963407u;
     return (unsigned)(*seed >> 33);
 }
 
-/* Adds a random pattern of at most so many parts. */
-static void random_pattern(struct tsm_buf *b, uint64_t *seed, int depth)
+/* The same pattern with a flag that changes nothing, so that it is no list of words. */
+static struct tsm_regex *compile_for_re2(const char *pattern)
 {
-    static const char *const atoms[] = {"a",   "b",   ".",   "[ab]",  "[^a]",     "^",   "$",
-                                        "\\b", "\\B", "\\w", "(?i)B", "\xc3\xa4", "\\n", "(?m)"};
-    static const char *const repeats[] = {"",    "",      "",       "*",    "+", "?",
-                                          "{2}", "{1,3}", "{0,2}?", "{2,}", "*?"};
-    for (unsigned n = next_random(seed) % 4 + 1; n; n--) {
-        unsigned r = next_random(seed) % 16;
-        if (r < 4 && depth) {
-            tsm_buf_puts(b, r == 0 ? "(?s:" : "(");
-            random_pattern(b, seed, depth - 1);
-            if (r == 1) {
-                tsm_buf_byte(b, '|');
-                random_pattern(b, seed, depth - 1);
-            }
-            tsm_buf_byte(b, ')');
-        } else {
-            const char *atom = atoms[r % (sizeof atoms / sizeof *atoms)];
-            tsm_buf_puts(b, atom);
-            if (strcmp(atom, "(?m)") == 0)
-                continue;
-        }
-        tsm_buf_puts(b, repeats[next_random(seed) % (sizeof repeats / sizeof *repeats)]);
-    }
+    char text[2000];
+    snprintf(text, sizeof text, "(?U)%s", pattern);
+    struct tsm_regex *re = NULL;
+    return tsm_regex_compile(tsm_str_of(text), &re, NULL) == TSM_OK ? re : NULL;
 }
 
-static void test_both_ways_agree(void **state)
+/* Also with mistakes, which the reader of words must leave to RE2. */
+static void test_words_agree_with_re2(void **state)
 {
-    static const char *const parts[] = {"a", "b", "B", "\n", "\xc3\xa4", " ", "ab"};
+    static const char *const tokens[] = {"a",   "b",     "ab",   "\xc3\xa4", "|", "|",
+                                         "(",   ")",     "(?:",  "^",        "$", "\\",
+                                         "\\.", "(a|b)", "(|a)", "?",        "{", "]"};
+    static const char *const parts[] = {"a", "b", "ab", "\xc3\xa4", ".", "$", "\\", "\n"};
     uint64_t seed = 1;
     size_t found = 0, all = 0;
     (void)state;
-    for (int i = 0; i < 3000; i++) {
-        struct tsm_buf b = {0};
-        random_pattern(&b, &seed, 3);
-        const char *pattern = tsm_buf_cstr(&b);
-        struct tsm_regex *re = compile(pattern);
-        struct tsm_regex_states *m = states_of(pattern);
-        for (int k = 0; k < 20; k++) {
-            struct tsm_buf text = {0};
-            for (unsigned n = next_random(&seed) % 8; n; n--)
+    for (int i = 0; i < 5000; i++) {
+        struct tsm_buf b = {0}, text = {0};
+        for (unsigned n = next_random(&seed) % 6 + 1; n; n--)
+            tsm_buf_puts(&b, tokens[next_random(&seed) % (sizeof tokens / sizeof *tokens)]);
+        struct tsm_regex *re = NULL, *other = compile_for_re2(tsm_buf_cstr(&b));
+        if ((tsm_regex_compile(tsm_buf_view(&b), &re, NULL) == TSM_OK) != (other != NULL))
+            fail_msg("/%s/ is refused in only one way", tsm_buf_cstr(&b));
+        for (int k = 0; re && k < 20; k++, all++) {
+            tsm_buf_reset(&text);
+            for (unsigned n = next_random(&seed) % 4; n; n--)
                 tsm_buf_puts(&text, parts[next_random(&seed) % (sizeof parts / sizeof *parts)]);
-            int one = tsm_regex_match(re, tsm_buf_view(&text), NULL);
-            int other = tsm_regex_states_match(m, tsm_buf_view(&text));
-            if (one != other)
-                fail_msg("/%s/ on '%s': %d, %d", pattern, tsm_buf_cstr(&text), one, other);
-            found += one == 1;
-            all++;
-            tsm_buf_release(&text);
+            int got = tsm_regex_match(re, tsm_buf_view(&text), NULL);
+            if (got != tsm_regex_match(other, tsm_buf_view(&text), NULL))
+                fail_msg("/%s/ on '%s': %d", tsm_buf_cstr(&b), tsm_buf_cstr(&text), got);
+            found += got == 1;
         }
-        tsm_regex_states_free(m);
         tsm_regex_free(re);
+        tsm_regex_free(other);
         tsm_buf_release(&b);
+        tsm_buf_release(&text);
     }
     assert_in_range(found, all / 10, all - all / 10);
 }
@@ -220,16 +181,16 @@ static void test_words_anywhere(void **state)
             tsm_buf_puts(&b, n > 1 ? "|" : "");
         }
         struct tsm_regex *re = compile(tsm_buf_cstr(&b));
-        struct tsm_regex_states *m = states_of(tsm_buf_cstr(&b));
+        struct tsm_regex *other = compile_for_re2(tsm_buf_cstr(&b));
         for (int k = 0; k < 30; k++, all++) {
             tsm_buf_reset(&text);
             add_letters(&text, &seed, next_random(&seed) % 60);
             int got = tsm_regex_match(re, tsm_buf_view(&text), NULL);
-            if (got != tsm_regex_states_match(m, tsm_buf_view(&text)))
+            if (got != tsm_regex_match(other, tsm_buf_view(&text), NULL))
                 fail_msg("/%s/ on '%s': %d", tsm_buf_cstr(&b), tsm_buf_cstr(&text), got);
             found += got == 1;
         }
-        tsm_regex_states_free(m);
+        tsm_regex_free(other);
         tsm_regex_free(re);
         tsm_buf_release(&b);
         tsm_buf_release(&text);
@@ -344,8 +305,7 @@ static void test_any_number_of_alternatives(void **state)
     }
 }
 
-/* PCRE2 has no more than 64 KB for a pattern, and this one has no alternatives to be shared out. */
-static void test_patterns_too_large_for_pcre2(void **state)
+static void test_long_repetitions(void **state)
 {
     (void)state;
     struct tsm_err err = {0};
@@ -358,11 +318,47 @@ static void test_patterns_too_large_for_pcre2(void **state)
     assert_int_equal(tsm_regex_match(re, tsm_buf_view(&text), &err), 0);
     tsm_buf_release(&text);
     tsm_regex_free(re);
-    const char *large = "((a?b?c?d?e?f?g?h?){1000}){1}((a?b?c?d?e?f?g?h?){1000}){1}"
-                        "((a?b?c?d?e?f?g?h?){1000}){1}((a?b?c?d?e?f?g?h?){1000}){1}"
-                        "((a?b?c?d?e?f?g?h?){1000}){1}";
-    assert_int_equal(tsm_regex_compile(tsm_str_of(large), &re, &err), TSM_EPARSE);
-    assert_non_null(strstr(err.msg, "error parsing regexp: expression too large: `((a?b?"));
+}
+
+static void assert_refused(const char *head, const char *each, int times, const char *tail,
+                           const char *message)
+{
+    struct tsm_regex *re = NULL;
+    struct tsm_err err = {0};
+    struct tsm_buf b = {0};
+    tsm_buf_puts(&b, head);
+    while (times--)
+        tsm_buf_puts(&b, each);
+    tsm_buf_puts(&b, tail);
+    assert_int_not_equal(tsm_regex_compile(tsm_buf_view(&b), &re, &err), TSM_OK);
+    if (!strstr(err.msg, message))
+        fail_msg("/%.60s/: %s", tsm_buf_cstr(&b), err.msg);
+    tsm_buf_release(&b);
+}
+
+static void test_what_only_re2_takes_is_refused(void **state)
+{
+    (void)state;
+    assert_refused("a\\C", "", 0, "", "invalid escape sequence: `\\C`");
+    assert_refused("(?<n>a)", "", 0, "", "invalid or unsupported Perl syntax: `(?<`");
+    assert_refused("a\xed\xa0\x80", "", 0, "", "invalid UTF-8: `");
+    assert_refused("a)|(\\B", "", 0, "", "unexpected ): `a)|(\\B`");
+}
+
+/* RE2 would take minutes or gigabytes for each. */
+static void test_costly_patterns_are_refused(void **state)
+{
+    (void)state;
+    assert_refused("", "[a-z]{0,1000}", 100, "", "expression too large: `[a-z]");
+    assert_refused("(", "a?", 10000, ")(?i)\\Q\\E{50}", "expression too large");
+    assert_refused("", "[[:", 100000, "", "expression too large");
+    assert_refused("", "\\pL", 100000, "", "expression too large");
+    struct tsm_account account;
+    tsm_account_init(&account, NULL, 10 << 20);
+    tsm_account_enter(&account);
+    assert_refused("\\pL{500}", "", 0, "", "memory limit");
+    tsm_account_enter(NULL);
+    assert_in_range(atomic_load(&account.most), 0, 1 << 20);
 }
 
 static void *match_often(void *arg)
@@ -392,14 +388,15 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_matches),
-        cmocka_unit_test(test_states_match),
-        cmocka_unit_test(test_both_ways_agree),
+        cmocka_unit_test(test_words_agree_with_re2),
         cmocka_unit_test(test_words_anywhere),
         cmocka_unit_test(test_no_pattern_hangs),
         cmocka_unit_test(test_work_is_limited),
         cmocka_unit_test(test_nesting_is_limited),
         cmocka_unit_test(test_any_number_of_alternatives),
-        cmocka_unit_test(test_patterns_too_large_for_pcre2),
+        cmocka_unit_test(test_long_repetitions),
+        cmocka_unit_test(test_what_only_re2_takes_is_refused),
+        cmocka_unit_test(test_costly_patterns_are_refused),
         cmocka_unit_test(test_threads_share_a_regex),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

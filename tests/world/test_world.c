@@ -16,6 +16,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "influxql/regex.h"
 #include "settings.h"
 #include "slowness.h"
 #include "world.h"
@@ -169,6 +170,10 @@ int main(int argc, char **argv)
     signal(SIGSEGV, on_signal);
     signal(SIGABRT, on_signal);
     signal(SIGPROF, on_signal);
+    /* RE2 keeps what it allocates at its first use, so no simulated process may own that. */
+    struct tsm_regex *first = NULL;
+    (void)tsm_regex_compile(TSM_STR("."), &first, NULL);
+    tsm_regex_free(first);
     uint64_t seed = setting("SEED", 1);
     if (argc < 2 && getenv("SEED")) {
         printf("1..1\n");
