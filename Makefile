@@ -87,8 +87,9 @@ else
 LIBRAFT_A := $(call archive,libraft.a)
 endif
 
-# libsnappy and RE2 are C++, whose runtime takes a filter 2 ms at each start unless all three are linked in.
-# SNAPPY=-lsnappy: the shared ones. --gc-sections drops the unused parts of that runtime, one of which needs glibc 2.36.
+# libsnappy and RE2 are C++, whose runtime takes a filter 2 ms at each start unless all three are
+# linked in. SNAPPY=-lsnappy: the shared ones.
+# --gc-sections drops the unused parts of that runtime, one of which needs glibc 2.36.
 ifndef SNAPPY
 SNAPPY := $(if $(and $(if $(SANITIZER),,static),$(call archive,libstdc++.a),$(call archive,libsnappy.a),$(call archive,libre2.a)),-l:libsnappy.a \
 	-l:libstdc++.a -static-libgcc -Wl$(comma)--gc-sections,-lsnappy)
@@ -150,7 +151,8 @@ $(BUILD)/%.o: %.c Makefile | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,CC)$(CCACHE) $(CC) $(CPPFLAGS) $(CFLAGS) $(RELOCATABLE) -MMD -MP -MT '$$(BUILD)/$*.o' -c -o $@ $<
 
-# A .cc file makes a C++ library callable from C. The same compiler takes it, with the flags that are not for C alone.
+# A .cc file makes a C++ library callable from C. The same compiler takes it, with the flags
+# that are not for C alone.
 for_cxx = -std=c++17 -fno-exceptions $(filter-out -std=% -W%-prototypes -Werror=implicit%,$(1))
 $(BUILD)/%.o: %.cc Makefile | $(READY)
 	@mkdir -p $(@D)

@@ -42,7 +42,8 @@ case $(expand __SIZEOF_POINTER__) in
 esac
 [ $failed = 0 ] || exit 1
 
-if ! eval "${COMPILE%% -std=*}" -std=c++17 -include string_view -E -x c++ /dev/null >/dev/null 2>&1; then
+if ! eval "${COMPILE%% -std=*}" -std=c++17 -include string_view -E -x c++ /dev/null \
+    >/dev/null 2>&1; then
     complain "tsmkit needs g++ for RE2: '${COMPILE%% -std=*}' cannot compile C++17"
     suggest_packages "$@"
 fi

@@ -96,7 +96,8 @@ struct tsm_pool_options {
     const struct tsm_fs *fs;
     /* s3://BUCKET/PREFIX, file:///PATH, or stores (objects/objects.h) as
      * http://HOST:PORT,http://HOST:PORT/PREFIX. Behind s3://… there may be parameters, which count
-     * where the options below are missing: ?endpoint=URL&region=NAME&path-style&host-style&insecure */
+     * where the options below are missing:
+     * ?endpoint=URL&region=NAME&path-style&host-style&insecure */
     const char *url;
     /* For s3 alone. NULL: from the environment, as other programs for S3 have it. */
     const char *endpoint; /* https://HOST:PORT; default: Amazon's */

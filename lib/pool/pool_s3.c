@@ -332,7 +332,7 @@ struct sums {
     char hex[2 * MD5_SIZE + 1]; /* the MD5 */
 };
 
-/* The MD5 is only computed if the store needs it. After a success, the caller releases the texts. */
+/* The MD5 is only computed if the store needs it. The caller releases the texts. */
 static int sums_of(const struct s3 *s, const struct tsm_map_file *m, struct sums *sums,
                    struct tsm_err *err)
 {
