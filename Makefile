@@ -13,12 +13,8 @@
 #   make fuzz         fuzz every format for FUZZ_SECONDS each (default 600)
 #   make lint         formatting, linters, and the rules for includes and calls
 #   make install      DESTDIR, PREFIX, SYSCONFDIR; make uninstall
-#   make deb          Debian packages, for the Debian that this runs on
-#   make image        a container image that stands in for InfluxDB, without Docker
-#   make dist         the files of a release, for amd64 and arm64; make test-dist tests them (long, as root)
-#   make test-deb     builds, installs and removes them in bare roots of Debian 12 and 13 (long, as root)
 #   make test-arm64   the tests of formats and queries, cross-compiled and under qemu; part of make torture
-#   make test-compose the Compose examples, with Podman and runc (as root)
+#   make deb, make image, make dist, and their tests: see dist/Makefile
 #   make clean
 #
 # Only apt installs what is missing; elsewhere the build names it. LIBRAFT=FOLDER, DYGRAPHS=FILE: see docs/install.md.
@@ -131,9 +127,9 @@ LIB_OBJECTS := $(patsubst %,$(BUILD)/%.o,$(basename $(LIB_SOURCES)))
 LIB := $(BUILD)/libtsmkit.a
 
 .PHONY: all demo test test-all coverage check unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
-	releases lifecycle deb test-deb dist test-dist test-arm64 clean deps-build deps-test deps-torture deps-lint \
-	deps-bench deps-deb deps-check \
-	image deps-rootfs test-compose test-helpers explore
+	releases lifecycle test-arm64 clean deps-build deps-test deps-torture deps-lint \
+	deps-bench deps-check \
+	deps-rootfs test-helpers explore
 .DELETE_ON_ERROR:
 .SECONDARY:
 
@@ -308,10 +304,6 @@ DEBIAN_RELEASES = libpcre2-dev
 DEBIAN_DBUS = $(if $(wildcard /usr/bin/dbus-daemon),,dbus-x11)
 DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy libcmocka-dev cppcheck shellcheck pyflakes3 \
 	mypy groff-base binutils git $(DEBIAN_NPM)
-DEBIAN_DEB = $(DEBIAN_BUILD) architecture-properties build-essential debhelper dpkg-dev lintian
-DEBIAN_CROSS = $(DEBIAN_DEB) ccache patchelf crossbuild-essential-arm64 \
-	$(DEBIAN_LIBRARIES:%=%:arm64) libstdc++-12-dev:arm64 pkgconf:arm64
-DEBIAN_ROOTS = mmdebstrap debian-archive-keyring
 DEBIAN_TORTURE = bindfs exfat-fuse exfatprogs e2fsprogs mount
 DEBIAN_BENCH = $(DEBIAN_TEST) victoria-metrics
 DEBIAN_ARM64 = $(DEBIAN_BUILD) $(if $(filter __aarch64__,$(MACROS)),,g++-aarch64-linux-gnu) qemu-user
@@ -351,8 +343,6 @@ deps-lint:
 deps-bench:
 	$(call need,$(DEBIAN_BENCH))
 	$(FETCH_LIBRARIES)
-deps-deb: deps-build
-	$(call need,$(DEBIAN_DEB))
 deps-rootfs: deps-build
 	$(call need,$(DEBIAN_ROOTFS))
 
@@ -523,49 +513,7 @@ uninstall:
 	for s in $(SERVICES); do ! $(SERVICE_CONFIGURATION) | cmp -s - $(CONFIGURATION)/$$s.yaml || rm $(CONFIGURATION)/$$s.yaml; done
 	[ ! -d $(CONFIGURATION) ] || rmdir --ignore-fail-on-non-empty $(CONFIGURATION)
 
-# Packages for the Debian that this runs on, in build-deb. Names have its number, so that a newer Debian's replace them.
-# For dpkg 1.0~dev comes before 1.0, and a native package has no hyphen. FOREIGN=arm64 cross-compiles.
-DEB_VERSION = $(subst -,~,$(VERSION))
-DEB_SOURCE = build-deb/tsmkit-$(VERSION)
-deb: deps-deb
-	rm -rf build-deb && mkdir -p $(DEB_SOURCE)
-	tar -c --exclude='./build*' --exclude=./.git --exclude=node_modules . | tar -x -C $(DEB_SOURCE)
-	sed -i "1s/(.*)/($(DEB_VERSION)~deb$$(. /etc/os-release && echo $$VERSION_ID))/" $(DEB_SOURCE)/debian/changelog
-	cd $(DEB_SOURCE) && dpkg-buildpackage --build=binary --unsigned-changes $(FOREIGN:%=--host-arch=%) $(if $(LIBRAFT),--no-check-builddeps)
-	rm -rf $(DEB_SOURCE)
-	lintian --fail-on error,warning build-deb/*.changes
-	@ls -l build-deb/*.deb
-
-# For `docker load` or `podman load`.
-IMAGE = $(BUILD)/tsmkit-image.tar
-image: deps-rootfs
-	$(call need,buildah)
-	@$(MAKE) --no-print-directory $(PARALLEL) all
-	@rm -f $(IMAGE)
-	bash container/image.sh $(BUILD) docker-archive:$(IMAGE):localhost/tsmkit:latest
-	@ls -l $(IMAGE)
-
-test-compose: deps-rootfs
-	$(call need,buildah podman runc netavark aardvark-dns iproute2 iptables $(DEBIAN_COMPOSE))
-	@$(MAKE) --no-print-directory $(PARALLEL) all
-	bash tests/compose.sh $(BUILD)
-
-# Two more systems, made and thrown away.
-test-deb:
-	$(call need,$(DEBIAN_ROOTS) iproute2)
-	bash tests/packages.sh
-
-# The files of a release, from the commit HEAD: see docs/design/releases.md.
-ROOTS ?= build-dist/roots
-ARCHITECTURES ?= amd64 arm64
-DIST = VERSION=$(VERSION) ROOTS='$(ROOTS)' ARCHITECTURES='$(ARCHITECTURES)' unshare --mount bash
-dist:
-	$(call need,$(DEBIAN_ROOTS) qemu-user-static binutils buildah git)
-	@$(DIST) dist/build.sh '$(DEBIAN_CROSS)' '$(filter-out gcc g++,$(DEBIAN_BUILD)) $(DEBIAN_ROOTFS)'
-
-test-dist:
-	$(call need,$(DEBIAN_ROOTS) qemu-user-static buildah binutils bubblewrap curl iproute2 jq openssl)
-	@$(DIST) tests/dist/run.sh
+include dist/Makefile
 
 clean:
 	rm -rf build build-*

@@ -181,7 +181,7 @@ pin() {
     pack a.deb && pin a.deb
     install -D a.deb mirror/pool/main/b/bats/bats_1.11.1-1_all.deb
     install -D a.deb mirror/pool/main/d/dygraphs/libjs-dygraphs_2.2.1-4_all.deb
-    cp -r scripts "$root"/{Makefile,CHANGELOG.md} 'my src'
+    cp -r scripts "$root"/{Makefile,CHANGELOG.md,dist} 'my src'
     cp "$root"/tests/{run,programs}.sh 'my src/tests'
     for _ in first second; do
         MAKEFLAGS='' run -0 make -s -C 'my src' BUILD=build LIBRAFT=none MAKE=: DYGRAPHS_ROOT=none \
