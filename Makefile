@@ -17,7 +17,7 @@
 #   make deb, make image, make dist, and their tests: see dist/Makefile
 #   make clean
 #
-# Only apt installs what is missing; elsewhere the build names it. LIBRAFT=FOLDER, DYGRAPHS=FILE: see docs/install.md.
+# Only apt installs what is missing; elsewhere the build names it. LIBRAFT=FOLDER, LLHTTP=FOLDER, DYGRAPHS=FILE: see docs/install.md.
 # SANITIZER=address,undefined works with every target. V=1 prints whole commands.
 # WERROR=yes makes each warning in lib and cmd an error.
 
@@ -59,8 +59,8 @@ PKG_CONFIG ?= pkg-config
 # msgpack-c has this name since its version 6.
 MSGPACK_MODULE := $(if $(shell $(PKG_CONFIG) --exists msgpack-c 2>/dev/null || $(PKG_CONFIG) --modversion msgpack 2>/dev/null),msgpack,msgpack-c)
 MSGPACK = $(if $(filter msgpack,$(MSGPACK_MODULE)),-lmsgpackc,-lmsgpack-c)
-MODULES = zlib libdeflate snappy liblz4 libzstd libxxhash re2 yaml-0.1 libmicrohttpd libcurl jansson yajl $(MSGPACK_MODULE) libjwt \
-	libarchive libedit openssl gnutls libcrypt
+MODULES = zlib libdeflate snappy liblz4 libzstd libxxhash re2 yaml-0.1 libcurl jansson yajl $(MSGPACK_MODULE) libjwt \
+	libarchive libedit openssl libcrypt
 MODULE_FLAGS := $(filter -I/% -L/%,$(shell $(PKG_CONFIG) --cflags --libs $(MODULES) 2>/dev/null))
 # yajl names the folder of its headers, but they include each other as <yajl/...>.
 MODULE_FLAGS := $(filter-out -I/usr/include,$(MODULE_FLAGS:%/yajl=%))
@@ -69,19 +69,21 @@ DYGRAPHS ?= $(DYGRAPHS_ROOT)/usr/share/javascript/dygraphs/dygraph.min.js
 # $(call archive,NAME): the path of a static library that the compiler finds, or nothing.
 archive = $(filter /%,$(shell $(CC) -print-file-name=$(1) 2>/dev/null))
 
-# libraft 0.22.1: with apt it is fetched into .libraft, unless that version is installed.
-# A given folder has the two files, or is a prefix of an installation, or libraft's built source.
-LIBRAFT ?= $(if $(APT),$(if $(filter installed=0.22.1-%,$(shell \
-	dpkg-query -W -f='$${db:Status-Status}=$${Version} ' libraft-dev 2>/dev/null)),,.libraft))
+# With apt, libraft 0.22.1 and llhttp 9.2 are fetched into .libraft and .llhttp, unless those versions are installed.
+# A given folder has the header and the static library, or is a prefix of an installation, or libraft's built source.
+unless_installed = $(if $(APT),$(if $(filter installed=$(2)%,$(shell \
+	dpkg-query -W -f='$${db:Status-Status}=$${Version} ' $(1) 2>/dev/null)),,$(3)))
+headers_in = $(firstword $(wildcard $(1)/include) $(1))
+archive_in = $(firstword $(wildcard $(patsubst %,$(1)/%/$(2),lib lib64 lib/* .libs)) $(1)/$(2))
+LIBRAFT ?= $(call unless_installed,libraft-dev,0.22.1-,.libraft)
 LIBRAFT := $(LIBRAFT)
-FETCHED = $(filter .libraft,$(LIBRAFT))
-ifneq ($(LIBRAFT),)
-LIBRAFT_INCLUDE := $(firstword $(wildcard $(LIBRAFT)/include) $(LIBRAFT))
-LIBRAFT_A := $(firstword $(wildcard $(patsubst %,$(LIBRAFT)/%/libraft.a,lib lib64 lib/* .libs)) $(LIBRAFT)/libraft.a)
-LIBRAFT_FLAGS = -isystem $(LIBRAFT_INCLUDE)
-else
-LIBRAFT_A := $(call archive,libraft.a)
-endif
+LLHTTP ?= $(call unless_installed,libllhttp-dev,9.2.,.llhttp)
+LLHTTP := $(LLHTTP)
+FETCHED = $(filter .libraft .llhttp,$(LIBRAFT) $(LLHTTP))
+LIBRAFT_INCLUDE := $(if $(LIBRAFT),$(call headers_in,$(LIBRAFT)))
+LIBRAFT_A := $(if $(LIBRAFT),$(call archive_in,$(LIBRAFT),libraft.a),$(call archive,libraft.a))
+LLHTTP_A := $(if $(LLHTTP),$(call archive_in,$(LLHTTP),libllhttp.a),$(or $(call archive,libllhttp.a),-lllhttp))
+FOLDER_FLAGS := $(addprefix -isystem ,$(LIBRAFT_INCLUDE) $(if $(LLHTTP),$(call headers_in,$(LLHTTP))))
 
 # libsnappy and RE2 are C++, whose runtime takes a filter 2 ms at each start unless all three are
 # linked in. SNAPPY=-lsnappy: the shared ones.
@@ -93,9 +95,9 @@ endif
 # Since 2023, RE2 needs dozens of Abseil's libraries, which pkg-config names in no usable order.
 RE2_LIBRARIES := $(filter -lre2 -labsl%,$(shell $(PKG_CONFIG) --static --libs re2 2>/dev/null))
 RE2 = $(if $(filter -l:%,$(SNAPPY)),-Wl$(comma)--start-group $(RE2_LIBRARIES:-l%=-l:lib%.a) -Wl$(comma)--end-group,$(RE2_LIBRARIES) -lstdc++)
-override CPPFLAGS += $(LIBRAFT_FLAGS) $(filter -I%,$(MODULE_FLAGS))
+override CPPFLAGS += $(FOLDER_FLAGS) $(filter -I%,$(MODULE_FLAGS))
 override LDFLAGS += $(filter -L%,$(MODULE_FLAGS))
-override LDLIBS += -lz -ldeflate $(RE2) $(SNAPPY) -llz4 -lzstd -lyaml $(LIBRAFT_A) -lmicrohttpd -lgnutls -ljansson -lyajl $(MSGPACK) -ljwt -lssl -lcrypto -lcrypt -lm
+override LDLIBS += -lz -ldeflate $(RE2) $(SNAPPY) -llz4 -lzstd -lyaml $(LIBRAFT_A) $(LLHTTP_A) -ljansson -lyajl $(MSGPACK) -ljwt -lssl -lcrypto -lcrypt -lm
 
 ifneq ($(SANITIZER),)
 override CFLAGS += -fsanitize=$(SANITIZER) -fno-sanitize-recover=all -fno-omit-frame-pointer
@@ -137,9 +139,9 @@ all: $(PROGRAMS:%=$(BUILD)/%)
 
 # Nothing is made before this, so that a machine that cannot build gets one message.
 READY = $(BUILD)/prerequisites
-PREREQUISITES = COMPILE='$(CC) $(CFLAGS) $(LIBRAFT_FLAGS) $(filter -I%,$(CPPFLAGS))' PKG_CONFIG='$(PKG_CONFIG)' \
-	LIBRAFT_A='$(LIBRAFT_A)' DYGRAPHS='$(DYGRAPHS)' sh scripts/prerequisites.sh $(MODULES)
-$(READY): Makefile scripts/prerequisites.sh $(wildcard $(LIBRAFT_A)) | $(FETCHED)
+PREREQUISITES = COMPILE='$(CC) $(CFLAGS) $(FOLDER_FLAGS) $(filter -I%,$(CPPFLAGS))' PKG_CONFIG='$(PKG_CONFIG)' \
+	LIBRAFT_A='$(LIBRAFT_A)' LLHTTP_A='$(LLHTTP_A)' DYGRAPHS='$(DYGRAPHS)' sh scripts/prerequisites.sh $(MODULES)
+$(READY): Makefile scripts/prerequisites.sh $(wildcard $(LIBRAFT_A) $(LLHTTP_A)) | $(FETCHED)
 	@$(PREREQUISITES)
 	@mkdir -p $(@D) && touch $@
 
@@ -181,6 +183,10 @@ $(BUILD)/unit/%: $(BUILD)/tests/unit/%.o $(BUILD)/libunit.a $(LIB)
 %/unit/test_install_again: WRAPS = \
 	-Wl,--wrap=tsm_raft_ask,--wrap=tsm_raft_answer_write,--wrap=tsm_raft_check_room
 
+# The HTTP server without its sockets and event loops.
+NETWORK_WRAPS = tsm_loops_start tsm_loops_retire tsm_loops_stop tsm_wakeups_add \
+	tsm_transport_read tsm_transport_write tsm_transport_finish tsm_transport_close
+
 # A group with simulated threads, clocks, memory and network.
 WORLD_WRAPS = malloc calloc realloc free malloc_usable_size pthread_create pthread_join pthread_mutex_init pthread_mutex_destroy \
 	pthread_mutex_lock pthread_mutex_trylock pthread_mutex_unlock pthread_cond_init pthread_cond_destroy pthread_cond_signal \
@@ -188,10 +194,7 @@ WORLD_WRAPS = malloc calloc realloc free malloc_usable_size pthread_create pthre
 	tsm_raft_peers_open tsm_raft_peers_close tsm_raft_peers_send tsm_raft_peers_ask tsm_raft_answer_write tsm_raft_random \
 	tsm_raft_log_open tsm_raft_log_set_member tsm_raft_pending_settle tsm_raft_pending_find tsm_raft_read_index tsm_node_apply \
 	tsm_engine_write_to tsm_senders_find tsm_map_digest tsm_entry_level_known snappy_compress tsm_curl_load tsm_listen_tcp tsm_cpu_count \
-	tsm_watch_new tsm_watch_free tsm_watch_add tsm_watch_remove tsm_loops_start tsm_loops_retire tsm_loops_have_ended tsm_loops_stop \
-	tsm_loop_resume MHD_get_connection_info MHD_set_connection_option MHD_suspend_connection MHD_get_connection_values MHD_get_connection_values_n \
-	MHD_lookup_connection_value MHD_create_response_from_buffer MHD_create_response_from_callback MHD_add_response_header \
-	MHD_queue_response MHD_destroy_response MHD_set_connection_value
+	$(NETWORK_WRAPS)
 $(BUILD)/tests/world/%.o: override CPPFLAGS += -Itests/unit -Itests/torture
 $(BUILD)/unit/test_world: $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/world/*.c) tests/unit/power_fs.c tests/unit/power_cut.c \
 	tests/torture/odd_snappy.c) $(filter-out %/main.o,$(call objects_of,tsm-cluster)) $(LIB)
@@ -284,8 +287,8 @@ $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o
 	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 # ---- Debian packages ----------------------------------------------------------------------------
-DEBIAN_LIBRARIES = libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libzstd-dev libxxhash-dev libre2-dev libyaml-dev libmicrohttpd-dev \
-	libcurl4-openssl-dev libjansson-dev libyajl-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libgnutls28-dev libcrypt-dev
+DEBIAN_LIBRARIES = libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libzstd-dev libxxhash-dev libre2-dev libyaml-dev \
+	libcurl4-openssl-dev libjansson-dev libyajl-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libcrypt-dev
 # Another flavour of libcurl or pkg-config, or InfluxData's client, would conflict with these.
 DEBIAN_PRESENT = $(shell $(PKG_CONFIG) --exists libcurl 2>/dev/null && echo libcurl4-openssl-dev) \
 	$(if $(filter /usr/bin/% /bin/%,$(shell command -v $(PKG_CONFIG))),pkgconf) \
@@ -295,11 +298,11 @@ DEBIAN_BUILD = gcc g++ pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
 DEBIAN_CHECK = $(DEBIAN_BUILD) libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
 	python3 procps openssl python3-msgpack
 DEBIAN_ROOTFS = binutils ca-certificates curl influxdb influxdb-client less mawk procps wget
-DEBIAN_TEST = $(DEBIAN_CHECK) ccache clang lld libclang-rt-dev python3-influxdb python3-pandas postgresql prometheus nginx-light \
+# Only the last release, which the upgrade tests build, needs these.
+DEBIAN_RELEASES = libmicrohttpd-dev libgnutls28-dev libpcre2-dev
+DEBIAN_TEST = $(DEBIAN_CHECK) $(DEBIAN_RELEASES) ccache clang lld libclang-rt-dev python3-influxdb python3-pandas postgresql prometheus nginx-light \
 	libfaketime mosquitto mosquitto-clients strace iproute2 iptables chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS) \
-	$(DEBIAN_ROOTFS) buildah umoci bubblewrap iproute2 python3-yaml $(DEBIAN_COMPOSE) $(DEBIAN_RELEASES)
-# What only the earlier releases need, which the upgrade tests build.
-DEBIAN_RELEASES = libpcre2-dev
+	$(DEBIAN_ROOTFS) buildah umoci bubblewrap iproute2 python3-yaml $(DEBIAN_COMPOSE)
 # Chromium depends on a session bus. apt's first choice brings the system bus, which cannot be disabled.
 DEBIAN_DBUS = $(if $(wildcard /usr/bin/dbus-daemon),,dbus-x11)
 DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy libcmocka-dev cppcheck shellcheck pyflakes3 \
@@ -347,7 +350,9 @@ deps-rootfs: deps-build
 	$(call need,$(DEBIAN_ROOTFS))
 
 .libraft:
-	@sh scripts/fetch-libraft.sh $@
+	@sh scripts/fetch-library.sh raft $@
+.llhttp:
+	@sh scripts/fetch-library.sh llhttp $@
 
 # ---- the main targets ---------------------------------------------------------------------------
 demo: deps-build
@@ -436,9 +441,10 @@ $(FUZZ_BUILD)/unit/%: $(FUZZ_BUILD)/tests/unit/%.o $(FUZZ_BUILD)/libunit.a $(FUZ
 	@mkdir -p $(@D)
 	$(call brief,LD)$(FUZZ_LINK) $(WRAPS) -o $@ $^ $(LDLIBS) -lcmocka
 
+$(FUZZ_BUILD)/fuzz_connection: WRAPS = $(NETWORK_WRAPS:%=-Wl,--wrap=%)
 $(FUZZ_BUILD)/fuzz_%: SNAPPY = -lsnappy
 $(FUZZ_BUILD)/fuzz_%: $(FUZZ_BUILD)/tests/fuzz/fuzz_%.o $(FUZZ_SUPPORT:%.c=$(FUZZ_BUILD)/%.o) $(FUZZ_BUILD)/libtsmkit.a
-	$(call brief,LD)$(FUZZ_LINK) -fsanitize=fuzzer -o $@ $^ $(LDLIBS)
+	$(call brief,LD)$(FUZZ_LINK) -fsanitize=fuzzer $(WRAPS) -o $@ $^ $(LDLIBS)
 
 # Counts the comparisons that clang reports to it, and what the C library copies and searches.
 GROWTH_WRAPS = __asan_memcpy __asan_memmove __asan_memset memcmp memchr crypt_gensalt_rn

@@ -126,6 +126,7 @@ add_copyrights() {
     xargs dpkg-query -s <<<"$packages" >"$root/var/lib/dpkg/status"
     install -D -m 644 "$here/../LICENSE" "$root/$doc/tsmkit/copyright"
     install -D -m 644 "$here/libraft.copyright" "$root/$doc/libraft/copyright"
+    install -D -m 644 "$here/llhttp.copyright" "$root/$doc/llhttp/copyright"
 }
 
 make_folders

@@ -25,7 +25,7 @@ deb: deps-deb
 	rm -rf build-deb && mkdir -p $(DEB_SOURCE)
 	tar -c --exclude='./build*' --exclude=./.git --exclude=node_modules . | tar -x -C $(DEB_SOURCE)
 	sed -i "1s/(.*)/($(DEB_VERSION)~deb$$(. /etc/os-release && echo $$VERSION_ID))/" $(DEB_SOURCE)/debian/changelog
-	cd $(DEB_SOURCE) && dpkg-buildpackage --build=binary --unsigned-changes $(FOREIGN:%=--host-arch=%) $(if $(LIBRAFT),--no-check-builddeps)
+	cd $(DEB_SOURCE) && dpkg-buildpackage --build=binary --unsigned-changes $(FOREIGN:%=--host-arch=%) $(if $(LIBRAFT)$(LLHTTP),--no-check-builddeps)
 	rm -rf $(DEB_SOURCE)
 	lintian --fail-on error,warning build-deb/*.changes
 	@ls -l build-deb/*.deb

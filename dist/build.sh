@@ -34,7 +34,7 @@ check_glibc() {
 
 make_packages() {
     local package
-    rm -rf "$work/$name/.libraft"
+    rm -rf "$work/$name"/{.libraft,.llhttp}
     step "$builder" "PATH=/usr/lib/ccache:\$PATH CCACHE_DIR=/srv CCACHE_COMPILERCHECK=content \
         DEB_BUILD_OPTIONS='${DEB_BUILD_OPTIONS-}' FOREIGN=${1#amd64} PORTABLE=yes make -C $name deb"
     for package in tsmkit tsm-raftd; do

@@ -25,8 +25,9 @@ fetch_notice() {
 }
 
 install -D -m 644 "$here/../container/libraft.copyright" "$to/libraft"
+install -m 644 "$here/../container/llhttp.copyright" "$to/llhttp"
 install -m 644 "$here/SOURCES" "$to"
-printf 'libraft\t0.22.1\traft 0.22.1\n' >>"$to/VERSIONS"
+printf 'libraft\t0.22.1\traft 0.22.1\nllhttp\t9.2.1\tnode-undici 7.3.0\n' >>"$to/VERSIONS"
 for package; do
     cp "$system/usr/share/doc/${package%:*}/copyright" "$to/${package%:*}"
 done

@@ -2,7 +2,7 @@
 # scripts/prerequisites.sh MODULE...: can this machine build tsmkit? If not, it names all that is
 # missing, and exits with 1. The modules are pkg-config's.
 # Environment, from the Makefile: COMPILE (the compiler with its flags), PKG_CONFIG, LIBRAFT_A,
-# DYGRAPHS.
+# LLHTTP_A, DYGRAPHS.
 set -u
 failed=0
 
@@ -67,6 +67,15 @@ fi
 
 [ -f "$DYGRAPHS" ] ||
     complain "missing: $DYGRAPHS; make DYGRAPHS=FILE takes another copy, as from npm's dygraphs"
+
+# Versions before 9.2 lack checks against request smuggling.
+advice='make LLHTTP=FOLDER takes llhttp.h and libllhttp.a from there'
+version=$(expand LLHTTP_VERSION_MAJOR.LLHTTP_VERSION_MINOR -imacros llhttp.h | tr -d ' ')
+case $version in
+'') complain "missing: llhttp; $advice" ;;
+[0-8].* | 9.[01]) complain "llhttp $version is too old: tsmkit needs 9.2 or later; $advice" ;;
+*) [ "$LLHTTP_A" = -lllhttp ] || [ -f "$LLHTTP_A" ] || complain "missing: libllhttp.a; $advice" ;;
+esac
 
 # lib/raft/workarounds.c writes into the state of this very version.
 advice='make LIBRAFT=FOLDER takes raft.h and libraft.a of the tag v0.22.1 from there'

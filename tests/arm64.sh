@@ -22,19 +22,15 @@ apt_arm64() {
 }
 
 unpack_libraries() {
-    local apt=$BUILD/apt release mirror raft=libraft-dev package link
+    local apt=$BUILD/apt release mirror package link
     release=$(. /etc/os-release && echo "$VERSION_CODENAME")
     mirror=$(find_mirror)
     rm -rf "$apt" "$root"
     mkdir -p "$apt"/{lists,archives}/partial "$root/usr/lib"
     touch "$apt/status"
     echo "deb $mirror $release main" >"$apt/sources.list"
-    if [ "$release" = bookworm ]; then
-        echo "deb $mirror $release-backports main" >>"$apt/sources.list"
-        raft+=/$release-backports
-    fi
     apt_arm64 update
-    apt_arm64 install --download-only --no-install-recommends -y "$@" "$raft"
+    apt_arm64 install --download-only --no-install-recommends -y "$@"
     ln -s usr/lib "$root/lib"
     for package in "$apt"/archives/*.deb; do
         dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$root"
@@ -43,6 +39,8 @@ unpack_libraries() {
     find "$root/usr/lib" -lname '/*' | while read -r link; do
         ln -sfn "$root$(readlink "$link")" "$link"
     done
+    FOREIGN=arm64 sh scripts/fetch-library.sh raft "$root/raft"
+    FOREIGN=arm64 sh scripts/fetch-library.sh llhttp "$root/llhttp"
     rm -rf "$apt"
     echo "$*" >"$root/packages"
 }
@@ -59,7 +57,7 @@ mapfile -t tests < <(cd tests && printf '%s\n' unit/test_*.c | sed 's/\.c$//' |
 PKG_CONFIG_SYSROOT_DIR=$root \
     PKG_CONFIG_LIBDIR=$root/usr/lib/aarch64-linux-gnu/pkgconfig:$root/usr/share/pkgconfig \
     make --no-print-directory -j"$(nproc)" BUILD=build-arm64 SANITIZER= \
-    CC="aarch64-linux-gnu-gcc --sysroot=$root" AR=aarch64-linux-gnu-ar LIBRAFT="$root/usr" \
-    "${tests[@]/#/build-arm64/}"
+    CC="aarch64-linux-gnu-gcc --sysroot=$root" AR=aarch64-linux-gnu-ar \
+    LIBRAFT="$root/raft" LLHTTP="$root/llhttp" "${tests[@]/#/build-arm64/}"
 # qemu's default CPU authenticates pointers, which makes it many times slower.
 EMULATOR=qemu-aarch64 QEMU_CPU=cortex-a72 QEMU_LD_PREFIX=$root SANITIZER='' bash tests/run.sh "${tests[@]}"

@@ -275,7 +275,7 @@ static void map_tls(struct mapper *m)
     if (ciphers->items && strcmp(text_of(m, "tls-min-version"), "1.3") != 0)
         stop(m, ciphers,
              "other ciphers would be accepted too; set min-version to tls1.3, or remove this "
-             "setting to accept those of GnuTLS");
+             "setting to accept those of OpenSSL");
 }
 
 /* ---- listeners: each option gets a line for each enabled section ---- */

@@ -1,89 +1,165 @@
-/* http/answer.c: the answer of a request as a response of libmicrohttpd. */
+/* http/answer.c: writes the head of an answer, and then its body piece by piece. */
+#include "http/answer.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "base/time.h"
 #include "http/gzip.h"
-#include "http/impl.h"
 #include "http/stream.h"
 
 #include "base/banned.h"
 
 enum {
-    STREAM_BLOCK = 32 << 10,
-    GZIP_FROM = 512, /* shorter answers are sent as they are */
-    TIMEOUT = 60,    /* seconds without progress */
+    HEAD_ROOM = 512,      /* bytes that suffice for most heads */
+    WITH_HEAD = 15 << 10, /* a text up to this size is written together with its head */
+    GZIP_FROM = 512,      /* shorter answers are sent as they are */
+    SIZE_LINE = 7,        /* bytes of a chunk's first line, at most */
+    CHUNK = (256 << 10) -
+            9, /* bytes of data; with its two lines, a chunk fills whole TLS records */
 };
 
-bool tsm_request_takes_gzip(const struct tsm_request *r)
-{
-    return r->accept_encoding.n && memmem(r->accept_encoding.p, r->accept_encoding.n, "gzip", 4);
-}
+/* ---- the head -------------------------------------------------------------------------------- */
 
-static void add(struct MHD_Response *response, const char *name, const char *value)
+static const char *phrase_of(int status)
 {
-    (void)MHD_add_response_header(response, name, value);
-}
-
-/* HTTP/1.0 ends a stream with its connection, so only a reset can tell that a part is missing. */
-static ssize_t read_stream(void *request, uint64_t pos, char *p, size_t max)
-{
-    const struct tsm_request *r = request;
-    ssize_t n = tsm_stream_read(request, pos, p, max);
-    if (strcmp(r->version, "HTTP/1.0") != 0 || (pos && n >= 0))
-        return n;
-    const struct tsm_visit *v =
-        MHD_get_connection_info(r->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
-    if (n == MHD_CONTENT_READER_END_WITH_ERROR)
-        tsm_visit_reset(v);
-    else
-        tsm_visit_resets_on_close(v, n >= 0);
-    return n;
-}
-
-static struct MHD_Response *make_response(struct tsm_request *r)
-{
-    if (r->stream)
-        return MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, STREAM_BLOCK, read_stream, r,
-                                                 NULL);
-    if (r->file.given) {
-        r->file.given = false; /* libmicrohttpd closes it */
-        r->sent = r->file.size;
-        return MHD_create_response_from_fd_at_offset64(r->file.size, r->file.fd, r->file.offset);
+    switch (status) {
+#define X(name, number, phrase) \
+    case number:                \
+        return phrase;
+        TSM_HTTP_STATUSES(X)
+#undef X
+    default:
+        return "Unknown"; /* a proxy passes on the status of any server */
     }
-    if (r->status == TSM_HTTP_OK && r->route && (r->route->needs & TSM_ROUTE_GZIP) &&
-        r->text.len >= GZIP_FROM && tsm_request_takes_gzip(r)) {
-        struct tsm_buf packed = {0};
-        tsm_gzip(&packed, tsm_buf_view(&r->text));
-        tsm_buf_release(&r->text);
-        r->text = packed;
-        tsm_request_header(r, "Content-Encoding", TSM_STR("gzip"));
-    }
-    r->sent = r->text.len;
-    /* The text is not copied: the request lives until MHD has sent it. */
-    return MHD_create_response_from_buffer(r->text.len, r->text.data, MHD_RESPMEM_PERSISTENT);
 }
 
-enum MHD_Result tsm_request_queue(struct tsm_request *r)
+static void add_header(struct tsm_buf *head, const char *name, const char *value)
 {
-    struct MHD_Response *response = make_response(r);
-    if (!response)
-        return MHD_NO;
-    /* libmicrohttpd 0.9.75 sends the last chunk also after HEAD, where the client would take it for
-     * the next answer. With this flag there are no chunks, and the connection closes. */
-    if (r->stream && tsm_str_eq(r->method, TSM_STR("HEAD")))
-        (void)MHD_set_response_options(response, MHD_RF_HTTP_VERSION_1_0_ONLY, MHD_RO_END);
-    if (r->type)
-        add(response, "Content-Type", r->type);
+    if (!value || !*value)
+        return;
+    tsm_buf_puts(head, name);
+    tsm_buf_puts(head, ": ");
+    tsm_buf_puts(head, value);
+    tsm_buf_puts(head, "\r\n");
+}
+
+static void add_date(struct tsm_buf *head)
+{
+    char date[40];
+    struct tm parts;
+    if (gmtime_r(&(time_t){tsm_now() / TSM_SEC}, &parts) &&
+        strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", &parts))
+        add_header(head, "Date", date);
+}
+
+static void add_head(struct tsm_buf *head, const struct tsm_request *r, bool has_body)
+{
+    bool http_1_0 = tsm_request_is_http_1_0(r);
+    (void)tsm_buf_room(head, HEAD_ROOM);
+    tsm_buf_printf(head, "HTTP/1.1 %d %s\r\n", r->status, phrase_of(r->status));
+    add_date(head);
+    add_header(head, "Connection", r->last ? "close" : http_1_0 ? "Keep-Alive" : NULL);
+    add_header(head, "Content-Type", r->type);
     if (r->route) {
-        add(response, "Request-Id", r->id.p);
-        add(response, "X-Request-Id", r->id.p);
+        add_header(head, "Request-Id", r->id.p);
+        add_header(head, "X-Request-Id", r->id.p);
     }
     for (size_t i = 0; i < r->nheaders; i++)
-        add(response, r->headers[i].name, r->headers[i].value);
-    if (r->close || r->last)
-        add(response, "Connection", "close");
-    if (r->stream || r->sent > STREAM_BLOCK)
-        (void)MHD_set_connection_option(r->connection, MHD_CONNECTION_OPTION_TIMEOUT,
-                                        (unsigned)TIMEOUT);
-    atomic_store(&r->phase, TSM_PHASE_SENDING);
-    enum MHD_Result rc = MHD_queue_response(r->connection, (unsigned)r->status, response);
-    MHD_destroy_response(response);
-    return rc;
+        add_header(head, r->headers[i].name, r->headers[i].value);
+    if (has_body && !r->stream)
+        tsm_buf_printf(head, "Content-Length: %llu\r\n",
+                       (unsigned long long)(r->file.given ? r->file.size : r->text.len));
+    else if (has_body && !http_1_0)
+        add_header(head, "Transfer-Encoding", "chunked");
+    tsm_buf_puts(head, "\r\n");
+}
+
+static void pack_text(struct tsm_request *r)
+{
+    struct tsm_buf packed = {0};
+    if (r->status != TSM_HTTP_OK || !r->route || !(r->route->needs & TSM_ROUTE_GZIP) ||
+        r->text.len < GZIP_FROM || !tsm_request_takes_gzip(r))
+        return;
+    tsm_account_enter(&r->account);
+    tsm_gzip(&packed, tsm_buf_view(&r->text));
+    tsm_buf_release(&r->text);
+    r->text = packed;
+    tsm_request_header(r, "Content-Encoding", TSM_STR("gzip"));
+    tsm_account_enter(NULL);
+}
+
+void tsm_answer_writer_continue(struct tsm_answer_writer *a)
+{
+    tsm_buf_puts(&a->pending, "HTTP/1.1 100 Continue\r\n\r\n");
+}
+
+void tsm_answer_writer_begin(struct tsm_answer_writer *a, struct tsm_request *r)
+{
+    bool has_body = r->status != TSM_HTTP_NO_CONTENT && r->status != TSM_HTTP_NOT_MODIFIED;
+    a->body = r->stream ? TSM_BODY_STREAM : r->file.given ? TSM_BODY_FILE : TSM_BODY_TEXT;
+    if (a->body == TSM_BODY_TEXT)
+        pack_text(r);
+    /* HTTP/1.0 has no chunks: a stream ends with its connection. */
+    r->last |= r->close || (r->stream && tsm_request_is_http_1_0(r));
+    add_head(&a->pending, r, has_body);
+    if (!has_body || tsm_str_eq(r->method, TSM_STR("HEAD"))) {
+        a->body = TSM_BODY_NONE;
+    } else if (a->body == TSM_BODY_TEXT && r->text.len <= WITH_HEAD) {
+        tsm_buf_str(&a->pending, tsm_buf_view(&r->text));
+        r->sent = r->text.len;
+    }
+}
+
+/* ---- the body -------------------------------------------------------------------------------- */
+
+/* Moves the next piece of the stream to a->pending, as a chunk unless the client has HTTP/1.0. */
+static enum tsm_answer_step take_from_stream(struct tsm_answer_writer *a, struct tsm_request *r)
+{
+    char line[16];
+    tsm_buf_reset(&a->pending);
+    a->written = 0;
+    uint8_t *data = tsm_buf_room(&a->pending, SIZE_LINE + CHUNK + 2) + SIZE_LINE;
+    ssize_t n = tsm_stream_read(r->stream, data, CHUNK);
+    if (n < 0)
+        return n == TSM_STREAM_EMPTY ? TSM_ANSWER_PARKED : TSM_ANSWER_FAILED;
+    r->sent += (size_t)n;
+    a->body = n ? TSM_BODY_STREAM : TSM_BODY_NONE;
+    a->written = SIZE_LINE;
+    a->pending.len = SIZE_LINE + (size_t)n;
+    if (!tsm_request_is_http_1_0(r)) {
+        size_t size = (size_t)snprintf(line, sizeof line, "%x\r\n", (unsigned)n);
+        memcpy(data - size, line, size);
+        a->written -= size;
+        tsm_buf_puts(&a->pending, "\r\n");
+    }
+    return TSM_ANSWER_GOES_ON;
+}
+
+enum tsm_answer_step tsm_answer_writer_step(struct tsm_answer_writer *a, struct tsm_request *r,
+                                            struct tsm_transport *t)
+{
+    ssize_t n;
+    if (a->written < a->pending.len) {
+        n = tsm_transport_write(t, a->pending.data + a->written, a->pending.len - a->written);
+        a->written += n > 0 ? (size_t)n : 0;
+    } else if (a->body == TSM_BODY_STREAM) {
+        return take_from_stream(a, r);
+    } else if (a->body == TSM_BODY_TEXT && r->sent < r->text.len) {
+        n = tsm_transport_write(t, r->text.data + r->sent, r->text.len - r->sent);
+        r->sent += n > 0 ? (size_t)n : 0;
+    } else if (a->body == TSM_BODY_FILE && r->sent < r->file.size) {
+        n = tsm_transport_send_file(t, r->file.fd, r->file.offset + r->sent,
+                                    r->file.size - r->sent);
+        r->sent += n > 0 ? (size_t)n : 0;
+    } else {
+        return TSM_ANSWER_SENT;
+    }
+    return n > 0 ? TSM_ANSWER_GOES_ON : n ? TSM_ANSWER_WAITS : TSM_ANSWER_FAILED;
+}
+
+void tsm_answer_writer_release(struct tsm_answer_writer *a)
+{
+    tsm_buf_release(&a->pending);
+    *a = (struct tsm_answer_writer){0};
 }

@@ -1,405 +1,288 @@
 /*
- * http/connection.c: what becomes of a request on its way through a connection.
+ * http/connection.c: the states of a connection, and its timeouts.
  *
- * libmicrohttpd reads and writes, on a few threads (loop.c). The head of a request
- * decides whether its body is wanted: who has to log in does so first. A request is received into
- * memory of its own, and handed to its handler when it is complete. One that waits for something (a
- * password's hash, a disk, a query) has its connection suspended meanwhile, so that no thread of
- * the network waits for it; who finishes it resumes the connection.
- *
- * A request is held by MHD from its first line to its end (completed()), and by whoever works on
- * it.
+ * The head of a request decides whether its body is wanted: who has to log in does so first. The
+ * body is received into memory of the request, which goes to its handler when it is complete. The
+ * socket is read only when the input holds too little, so requests that were sent in a row wait in
+ * the kernel. The connection's own buffers are allocated and freed outside of any account.
  */
-#include <sys/socket.h>
+#include "http/connection.h"
 
-#include "base/map.h"
+#include <strings.h>
+
+#include "base/alloc.h"
 #include "base/time.h"
-#include "base/wait.h"
-#include "http/workarounds/head.h"
 #include "http/impl.h"
-#include "http/stream.h"
-#include "http/watch.h"
+#include "http/tls.h"
 
 #include "base/banned.h"
 
 enum {
-    BODY_TIMEOUT = 60,       /* seconds without progress, inside a request */
-    INLINE_BODY = 256 << 10, /* bodies up to here are parsed by the thread that received them */
+    IDLE_SECONDS = 600,    /* between two requests */
+    PAUSE_SECONDS = 60,    /* without progress, inside a request or its answer */
+    DRAIN_SECONDS = 2,     /* in all, for the input after the last answer */
+    HEAD_PIECE = 8 << 10,  /* bytes of one read */
+    BODY_PIECE = 64 << 10, /* the same in a body */
+    DISCARD_MAX = 1 << 20, /* bytes of an answer that are produced for a broken socket */
+    STEPS = 64,            /* in a row; then the loop's other connections have their turn */
 };
 
-static struct tsm_visit *visit_of(struct MHD_Connection *c)
+enum step { GOES_ON, WAITS, SUSPENDED, ENDED };
+
+/* ---- the input ------------------------------------------------------------------------------- */
+
+static struct tsm_str unparsed(const struct tsm_connection *c)
 {
-    const union MHD_ConnectionInfo *info = MHD_get_connection_info(
-        c, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
-    return info->socket_context;
+    return c->input.data
+               ? tsm_str((const char *)c->input.data + c->parsed, c->input.len - c->parsed)
+               : tsm_str("", 0);
 }
 
-/* ---- requests that others work on ------------------------------------------------------------ */
-
-/* Adds the request to the list of running ones, for one more worker. It may still be in the
- * list: a worker that has given the request back to the network leaves a moment later. False:
- * the server is stopping. */
-static bool enter(struct tsm_request *r)
+static enum step read_more(struct tsm_connection *c, size_t piece)
 {
-    struct tsm_http *s = r->server;
-    pthread_mutex_lock(&s->mutex);
-    bool going_on = !s->stopping;
-    if (going_on && r->workers++ == 0) {
-        r->newer = NULL;
-        r->older = s->running;
-        if (s->running)
-            s->running->newer = r;
-        s->running = r;
-        s->nrunning++;
+    struct tsm_str rest = unparsed(c);
+    if (c->parsed)
+        memmove(c->input.data, rest.p, rest.n);
+    c->input.len = rest.n;
+    c->parsed = 0;
+    ssize_t n = tsm_transport_read(&c->transport, tsm_buf_room(&c->input, piece), piece);
+    if (n <= 0)
+        return n ? WAITS : ENDED;
+    c->input.len += (size_t)n;
+    return GOES_ON;
+}
+
+/* Frees the buffer if all of it has been parsed, and makes it smaller if most has. */
+static void shrink_input(struct tsm_connection *c)
+{
+    struct tsm_buf rest = {0};
+    if (c->parsed < c->input.len - c->parsed)
+        return;
+    tsm_buf_str(&rest, unparsed(c));
+    tsm_buf_release(&c->input);
+    c->input = rest;
+    c->parsed = 0;
+}
+
+/* ---- a request ------------------------------------------------------------------------------- */
+
+/* Empty lines between requests are skipped. */
+static enum step await_request(struct tsm_connection *c)
+{
+    while (c->parsed < c->input.len &&
+           (c->input.data[c->parsed] == '\r' || c->input.data[c->parsed] == '\n'))
+        c->parsed++;
+    if (c->parsed == c->input.len)
+        return read_more(c, HEAD_PIECE);
+    c->parser = (struct tsm_http_parser){0};
+    c->state = TSM_CONNECTION_HEAD;
+    tsm_visit_is(c->visit, TSM_VISIT_SENDS);
+    return GOES_ON;
+}
+
+/* After a fault nobody knows where the next request begins. An answer that was set before stays. */
+static enum step refuse(struct tsm_connection *c, struct tsm_fault fault)
+{
+    struct tsm_request *r = c->request;
+    const char *prefix = fault.status == TSM_HTTP_BAD_REQUEST ? "400 Bad Request: " : "";
+    if (!r->status)
+        tsm_request_plain(r, fault.status, tsm_arena_printf(&r->arena, "%s%s", prefix, fault.text));
+    r->close = true;
+    c->state = TSM_CONNECTION_WORK;
+    return GOES_ON;
+}
+
+static enum step read_head(struct tsm_connection *c)
+{
+    size_t size = tsm_http_parser_find_head(&c->parser, unparsed(c));
+    if (!size)
+        return read_more(c, HEAD_PIECE);
+    struct tsm_request *r = c->request = tsm_request_new(c->listener, &c->peer);
+    r->wakeup = &c->wakeup;
+    r->visit = c->visit;
+    r->client_gone = c->hung_up;
+    struct tsm_fault fault = tsm_http_parser_head(&c->parser, r, tsm_str(unparsed(c).p, size));
+    c->parsed += size;
+    tsm_account_enter(&r->account);
+    if (r->method.n)
+        tsm_request_begin(r, !fault.status);
+    if (fault.status)
+        return refuse(c, fault);
+    if (tsm_request_field(r, "X-Tsm-For").n)
+        tsm_visit_watch(c->visit);
+    c->state = TSM_CONNECTION_LOGIN;
+    return tsm_request_log_in(r) ? GOES_ON : SUSPENDED;
+}
+
+static enum step begin_body(struct tsm_connection *c)
+{
+    struct tsm_request *r = c->request;
+    struct tsm_str expect = tsm_request_field(r, "Expect");
+    tsm_account_enter(&r->account);
+    tsm_request_expect_body(r);
+    tsm_account_enter(NULL);
+    c->state = r->close ? TSM_CONNECTION_WORK : TSM_CONNECTION_BODY;
+    if (!r->close && !c->parser.complete && !tsm_request_is_http_1_0(r) && expect.n &&
+        strcasecmp(expect.p, "100-continue") == 0)
+        tsm_answer_writer_continue(&c->answer);
+    return GOES_ON;
+}
+
+static enum step read_body(struct tsm_connection *c)
+{
+    struct tsm_request *r = c->request;
+    enum tsm_answer_step interim = tsm_answer_writer_step(&c->answer, r, &c->transport);
+    if (interim != TSM_ANSWER_SENT)
+        return interim == TSM_ANSWER_GOES_ON ? GOES_ON
+               : interim == TSM_ANSWER_WAITS ? WAITS
+                                             : ENDED;
+    if (!c->parser.complete && !unparsed(c).n)
+        return read_more(c, BODY_PIECE);
+    tsm_account_enter(&r->account);
+    if (!c->parser.complete) {
+        size_t used;
+        struct tsm_fault fault = tsm_http_parser_body(&c->parser, unparsed(c), &used);
+        c->parsed += used;
+        return fault.status ? refuse(c, fault) : GOES_ON;
     }
-    pthread_mutex_unlock(&s->mutex);
-    return going_on;
+    tsm_visit_is(c->visit, TSM_VISIT_SERVED);
+    tsm_request_received(r);
+    c->state = TSM_CONNECTION_WORK;
+    return tsm_request_run(r) ? GOES_ON : SUSPENDED;
 }
 
-static void remove_running(struct tsm_http *s, struct tsm_request *r)
+/* ---- its answer ------------------------------------------------------------------------------ */
+
+/* HTTP/1.0 ends a stream with its connection, so only a reset can tell that a part is missing. */
+static bool ends_with_connection(const struct tsm_request *r)
 {
-    if (r->newer)
-        r->newer->older = r->older;
-    else
-        s->running = r->older;
-    if (r->older)
-        r->older->newer = r->newer;
-    if (--s->nrunning == 0)
-        pthread_cond_broadcast(&s->idle);
+    return r->stream && tsm_request_is_http_1_0(r);
 }
 
-void tsm_request_leave(struct tsm_request *r)
+static enum step begin_answer(struct tsm_connection *c)
 {
-    struct tsm_http *s = r->server;
-    pthread_mutex_lock(&s->mutex);
-    if (--r->workers == 0)
-        remove_running(s, r);
-    atomic_fetch_add(&s->leaving, 1);
-    pthread_mutex_unlock(&s->mutex);
-    tsm_request_unref(r);
-    atomic_fetch_sub(&s->leaving, 1); /* the server and its application may be freed from here on */
+    tsm_answer_writer_begin(&c->answer, c->request);
+    if (ends_with_connection(c->request))
+        tsm_visit_resets_on_close(c->visit, true);
+    c->transport.discarded = 0;
+    c->state = TSM_CONNECTION_ANSWER;
+    return GOES_ON;
 }
 
-/* Takes the request from the network, with a reference for the worker that gives it back. False:
- * the server is stopping, and an answer has been set. */
-static bool suspend(struct tsm_request *r)
+static void end_request(struct tsm_connection *c)
 {
-    if (!enter(r)) {
-        r->close = true;
-        tsm_request_busy(r, "the server is shutting down");
+    struct tsm_request *r = c->request;
+    c->request = NULL;
+    tsm_answer_writer_release(&c->answer);
+    tsm_request_complete(r);
+}
+
+static enum step write_answer(struct tsm_connection *c)
+{
+    struct tsm_request *r = c->request;
+    switch (tsm_answer_writer_step(&c->answer, r, &c->transport)) {
+    case TSM_ANSWER_GOES_ON:
+        return c->transport.discarded > DISCARD_MAX ? ENDED : GOES_ON;
+    case TSM_ANSWER_WAITS:
+        return WAITS;
+    case TSM_ANSWER_PARKED:
+        return SUSPENDED;
+    case TSM_ANSWER_FAILED:
+        return ENDED;
+    case TSM_ANSWER_SENT:
+        break;
+    }
+    if (ends_with_connection(r))
+        tsm_visit_resets_on_close(c->visit, false);
+    c->state = r->last ? TSM_CONNECTION_FINISH : TSM_CONNECTION_IDLE;
+    end_request(c);
+    if (c->state == TSM_CONNECTION_IDLE)
+        tsm_visit_is(c->visit, TSM_VISIT_IDLE);
+    return GOES_ON;
+}
+
+/* To close a socket with unread input resets it, and the client might then not see its answer. */
+static enum step finish(struct tsm_connection *c)
+{
+    if (!tsm_transport_finish(&c->transport))
+        return WAITS;
+    if (c->parser.complete && !unparsed(c).n)
+        return ENDED;
+    c->state = TSM_CONNECTION_DRAIN;
+    c->deadline = tsm_monotonic() + DRAIN_SECONDS * TSM_SEC;
+    tsm_visit_is(c->visit, TSM_VISIT_IDLE);
+    return GOES_ON;
+}
+
+static enum step drain(struct tsm_connection *c)
+{
+    c->parsed = c->input.len;
+    return tsm_monotonic() < c->deadline ? read_more(c, BODY_PIECE) : ENDED;
+}
+
+/* ---- life ------------------------------------------------------------------------------------ */
+
+struct tsm_connection *tsm_connection_new(struct tsm_listener *l, struct tsm_wakeups *queue, int fd,
+                                          const union tsm_http_peer *peer)
+{
+    struct tsm_connection *c = tsm_calloc(1, sizeof *c);
+    c->wakeup.queue = queue;
+    c->listener = l;
+    c->peer = *peer;
+    c->transport.fd = fd;
+    c->deadline = tsm_monotonic() +
+                  (l->handshake_timeout ? l->handshake_timeout : IDLE_SECONDS * TSM_SEC);
+    if (l->tls && !tsm_tls_accept(l->tls, &c->transport)) {
+        tsm_transport_close(&c->transport);
+        tsm_free(c);
+        return NULL;
+    }
+    c->visit = tsm_visit_begin(&l->visits, fd);
+    return c;
+}
+
+bool tsm_connection_run(struct tsm_connection *c)
+{
+    static enum step (*const steps[])(struct tsm_connection *) = {
+        [TSM_CONNECTION_IDLE] = await_request, [TSM_CONNECTION_HEAD] = read_head,
+        [TSM_CONNECTION_LOGIN] = begin_body,   [TSM_CONNECTION_BODY] = read_body,
+        [TSM_CONNECTION_WORK] = begin_answer,  [TSM_CONNECTION_ANSWER] = write_answer,
+        [TSM_CONNECTION_FINISH] = finish,      [TSM_CONNECTION_DRAIN] = drain,
+    };
+    enum step step = GOES_ON;
+    unsigned n = 0;
+    for (; step == GOES_ON && n < STEPS; n++) {
+        step = steps[c->state](c);
+        tsm_account_enter(NULL);
+    }
+    if (step == ENDED)
         return false;
-    }
-    tsm_request_ref(r);
-    MHD_suspend_connection(r->connection);
+    shrink_input(c);
+    bool has_progressed = n > 1 || c->suspended; /* the time of a suspension is not the client's */
+    if (has_progressed && c->state != TSM_CONNECTION_DRAIN)
+        c->deadline = tsm_monotonic() +
+                      (c->state == TSM_CONNECTION_IDLE ? IDLE_SECONDS : PAUSE_SECONDS) * TSM_SEC;
+    c->suspended = step != WAITS;
+    if (step == GOES_ON)
+        tsm_wakeups_add(&c->wakeup);
     return true;
 }
 
-void tsm_request_answer(struct tsm_request *r)
+void tsm_connection_hang_up(struct tsm_connection *c)
 {
-    atomic_store(&r->phase, TSM_PHASE_ANSWER);
-    tsm_loop_resume(r->loop, r->connection);
+    if (c->request && !c->hung_up)
+        tsm_request_lose_client(c->request);
+    c->hung_up = true;
 }
 
-void tsm_request_done(struct tsm_request *r)
+void tsm_connection_free(struct tsm_connection *c)
 {
-    tsm_request_answer(r);
-    tsm_request_leave(r);
-}
-
-void tsm_request_share(struct tsm_request *r)
-{
-    pthread_mutex_lock(&r->server->mutex);
-    r->workers++;
-    pthread_mutex_unlock(&r->server->mutex);
-    tsm_request_ref(r);
-}
-
-void tsm_request_outlive(struct tsm_request *r)
-{
-    while (atomic_load(&r->phase) != TSM_PHASE_ENDED)
-        tsm_sleep(TSM_MSEC, NULL);
-    r->connection = NULL;
-}
-
-/* ---- threads --------------------------------------------------------------------------------- */
-
-static struct tsm_request *request_of(struct tsm_work *job)
-{
-    return (struct tsm_request *)((char *)job - offsetof(struct tsm_request, job));
-}
-
-static void run_job(struct tsm_work *job)
-{
-    struct tsm_request *r = request_of(job);
-    r->then(r);
-}
-
-static void end_job(struct tsm_work *job)
-{
-    struct tsm_request *r = request_of(job);
-    r->app->end(r, TSM_REQUEST_KILLED);
-}
-
-static bool job_ended(struct tsm_work *job)
-{
-    struct tsm_request *r = request_of(job);
-    return r->app->check(r, NULL) != TSM_OK;
-}
-
-static bool run_in(struct tsm_workers *pool, struct tsm_request *r,
-                   void (*then)(struct tsm_request *r))
-{
-    r->pool = pool;
-    r->then = then;
-    r->job.client = r->address ^ tsm_hash(r->user);
-    r->job.run = run_job;
-    r->job.end = end_job;
-    r->job.ended = job_ended;
-    return tsm_workers_run(pool, &r->job);
-}
-
-static void hand_over(struct tsm_workers *pool, struct tsm_request *r,
-                      void (*then)(struct tsm_request *r))
-{
-    if (run_in(pool, r, then))
-        return;
-    tsm_request_busy(r, "request throttled, queue full");
-    tsm_request_done(r);
-}
-
-bool tsm_request_try_pool(struct tsm_request *r, unsigned pool, void (*then)(struct tsm_request *r))
-{
-    return run_in(r->server->pools[pool], r, then);
-}
-
-void tsm_request_hand_over(struct tsm_request *r, unsigned pool,
-                           void (*then)(struct tsm_request *r))
-{
-    hand_over(r->server->pools[pool], r, then);
-}
-
-void tsm_request_watch(struct tsm_request *r)
-{
-    const union MHD_ConnectionInfo *info = MHD_get_connection_info(
-        r->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-    if (info)
-        tsm_watch_add(r->server->watch, info->connect_fd, r);
-    if (tsm_hangup_happened(&visit_of(r->connection)->hangup))
-        r->app->end(r, TSM_REQUEST_GONE);
-}
-
-bool tsm_request_ends_with_client(const struct tsm_request *r)
-{
-    return tsm_str_eq(tsm_request_field(r, "X-Tsm-On-Close"), TSM_STR("cancel"));
-}
-
-void tsm_request_unwatch(struct tsm_request *r)
-{
-    tsm_watch_remove(r->server->watch, r);
-}
-
-/* ---- the head: who asks ---------------------------------------------------------------------- */
-
-static void go_on_with_head(struct tsm_request *r)
-{
-    tsm_loop_resume(r->loop, r->connection); /* MHD calls tsm_on_request() again */
-    tsm_request_leave(r);
-}
-
-/* Whether the connection was closed to make room, or by a client that cancels in that way. */
-static bool is_given_up(const struct tsm_request *r)
-{
-    struct tsm_visit *v = visit_of(r->connection);
-    char byte;
-    return tsm_visit_was_closed(v) ||
-           (tsm_request_ends_with_client(r) && recv(v->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0);
-}
-
-/* Runs on a thread for passwords, as hashing takes long. */
-static void log_in(struct tsm_request *r)
-{
-    tsm_account_enter(&r->account);
-    if (is_given_up(r) || r->app->check(r, NULL) != TSM_OK)
-        tsm_request_busy(r, "the login was not looked at");
-    else
-        (void)r->app->log_in(r, NULL);
-    go_on_with_head(r);
-}
-
-/* The login is done, or an answer has been set already. */
-static enum MHD_Result begin_body(struct tsm_request *r)
-{
-    atomic_store(&r->phase, TSM_PHASE_BODY);
-    tsm_request_expect_body(r);
-    return r->close ? tsm_request_queue(r) : MHD_YES;
-}
-
-/* Answers a head that fills the memory of its connection. The answer is sent without libmicrohttpd,
- * which closes the connection without an answer when it has no memory left for one. With TLS there
- * is no other way. */
-static enum MHD_Result refuse_head(struct tsm_request *r)
-{
-    static const char text[] = "the URL and the headers are too long\n";
-    int status = r->uri.n > TSM_CONNECTION_MEMORY / 2 ? TSM_HTTP_URI_TOO_LONG
-                                                      : TSM_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE;
-    const union MHD_ConnectionInfo *info = MHD_get_connection_info(
-        r->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-    if (MHD_get_connection_info(r->connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)) {
-        tsm_request_plain(r, status, text);
-        r->close = true;
-        return tsm_request_queue(r);
-    }
-    char *answer = tsm_arena_printf(&r->arena,
-                                    "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\n"
-                                    "Content-Length: %zu\r\nConnection: close\r\n\r\n%s",
-                                    status, MHD_get_reason_phrase_for((unsigned)status),
-                                    strlen(text), text);
-    (void)send(info->connect_fd, answer, strlen(answer), MSG_DONTWAIT | MSG_NOSIGNAL);
-    return MHD_NO;
-}
-
-static enum MHD_Result take_head(struct tsm_request *r, const char *method, const char *version)
-{
-    bool slow = false;
-    tsm_request_begin(r, method, version);
-    if (tsm_request_field(r, "X-Tsm-For").n)
-        tsm_visit_watch(visit_of(r->connection));
-    if (!r->status)
-        (void)r->app->log_in(r, &slow);
-    if (!slow || !suspend(r))
-        return begin_body(r);
-    if (!run_in(r->server->logins, r, log_in)) {
-        tsm_request_busy(r, "too many logins");
-        go_on_with_head(r);
-    }
-    return MHD_YES;
-}
-
-/* ---- the whole request ----------------------------------------------------------------------- */
-
-/* Runs on a thread for large bodies, whose parsing would hold up the network. */
-static void work(struct tsm_request *r)
-{
-    tsm_request_ref(r); /* run() may free it, and its account is in use here */
-    tsm_account_enter(&r->account);
-    r->route->run(r);
-    tsm_request_unref(r);
-}
-
-static enum MHD_Result dispatch(struct tsm_request *r)
-{
-    if (!r->status && !(r->route->needs & TSM_ROUTE_WAITS))
-        r->route->run(r);
-    if (r->status || !suspend(r))
-        return tsm_request_queue(r);
-    atomic_store(&r->phase, TSM_PHASE_RUNNING);
-    if (r->app->defer && r->app->defer(r))
-        return MHD_YES;
-    if (r->body.len <= INLINE_BODY)
-        r->route->run(r);
-    else
-        hand_over(r->server->large, r, work);
-    return MHD_YES;
-}
-
-/* ---- MHD's calls ----------------------------------------------------------------------------- */
-
-/* A connection begins or ends. If a head is too large for its memory, MHD gives the request up
- * before tsm_on_request() and never calls tsm_on_completed(): such a request is v->early, and
- * freed here. */
-void tsm_on_connection(void *cls, struct MHD_Connection *c, void **context,
-                       enum MHD_ConnectionNotificationCode code)
-{
-    struct tsm_visit *v = *context;
-    if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-        *context = v = tsm_visit_begin(
-            &((struct tsm_loop *)cls)->listener->visits,
-            MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
-        tsm_hangup_begin(&v->hangup, &((struct tsm_loop *)cls)->hangups, c, v->fd);
-    } else if (v) {
-        tsm_hangup_end(&v->hangup);
-        if (v->early)
-            tsm_request_unref(v->early);
-        tsm_visit_end(v);
-        *context = NULL;
-    }
-}
-
-void *tsm_on_uri(void *cls, const char *uri, struct MHD_Connection *c)
-{
-    struct tsm_visit *v = visit_of(c);
-    (void)MHD_set_connection_option(c, MHD_CONNECTION_OPTION_TIMEOUT, (unsigned)BODY_TIMEOUT);
-    tsm_visit_is(v, TSM_VISIT_SENDS);
-    v->early = tsm_request_new(cls, c, uri);
-    v->early->head_form = tsm_head_prepare(c, (char *)uri);
-    return v->early;
-}
-
-/* Does the next step of a request, by what has come of it. */
-static enum MHD_Result go_on(struct tsm_request *r, struct MHD_Connection *c, const char *method,
-                             const char *version, const char *data, size_t *size)
-{
-    if (!r->begun) {
-        visit_of(c)->early = NULL;
-        return tsm_head_is_long(c) ? refuse_head(r) : take_head(r, method, version);
-    }
-    if (*size) {
-        tsm_request_receive(r, (const uint8_t *)data, *size);
-        *size = 0;
-        return MHD_YES;
-    }
-    switch ((enum tsm_phase)atomic_load(&r->phase)) {
-    case TSM_PHASE_HEAD:
-        return begin_body(r);
-    case TSM_PHASE_BODY:
-        tsm_visit_is(visit_of(c), TSM_VISIT_SERVED);
-        tsm_request_received(r);
-        return dispatch(r);
-    case TSM_PHASE_ANSWER:
-        return tsm_request_queue(r);
-    default:
-        return MHD_YES;
-    }
-}
-
-enum MHD_Result tsm_on_request(void *cls, struct MHD_Connection *c, const char *url,
-                               const char *method, const char *version, const char *data,
-                               size_t *size, void **request)
-{
-    struct tsm_request *r = *request;
-    (void)cls, (void)url;
-    tsm_account_enter(&r->account);
-    enum MHD_Result rc = go_on(r, c, method, version, data, size);
-    if (atomic_load(&r->phase) == TSM_PHASE_SENDING)
-        tsm_hangup_answering(&visit_of(c)->hangup, true);
-    tsm_account_enter(NULL);
-    return rc;
-}
-
-void tsm_on_completed(void *cls, struct MHD_Connection *c, void **request,
-                      enum MHD_RequestTerminationCode why)
-{
-    struct tsm_request *r = *request;
-    (void)cls;
-    *request = NULL;
-    if (!r)
-        return;
-    visit_of(c)->early = NULL;
-    if (r->begun) {
-        TSM_HTTP_COUNT(r, request_nanoseconds, (unsigned long long)(tsm_monotonic() - r->started));
-        TSM_HTTP_COUNT(r, body_bytes, 0ull - r->body_counted);
-        TSM_HTTP_COUNT(r, requests_active, -1ull);
-        r->app->completed(r);
-    }
-    tsm_request_unwatch(r); /* before another connection can get the same descriptor */
-    if (r->stream)
-        tsm_stream_gone(r->stream);
-    if (why == MHD_REQUEST_TERMINATED_COMPLETED_OK) {
-        tsm_visit_is(visit_of(c), TSM_VISIT_IDLE);
-        (void)MHD_set_connection_option(c, MHD_CONNECTION_OPTION_TIMEOUT,
-                                        (unsigned)TSM_IDLE_TIMEOUT);
-        tsm_hangup_answering(&visit_of(c)->hangup, false);
-    }
-    atomic_store(&r->phase, TSM_PHASE_ENDED);
-    tsm_request_unref(r);
+    if (c->state == TSM_CONNECTION_IDLE)
+        (void)tsm_transport_finish(&c->transport);
+    if (c->request)
+        end_request(c);
+    tsm_visit_end(c->visit); /* before another socket can get the same descriptor */
+    tsm_transport_close(&c->transport);
+    tsm_buf_release(&c->input);
+    tsm_free(c);
 }

@@ -1,157 +1,212 @@
 /*
  * http/loop.c: the event loops of a listener.
  *
- * libmicrohttpd gets neither threads nor the listening socket, for three faults of 0.9.75:
- * - After a full batch of 128 events it waits for more before serving them. MHD_run() never waits.
- * - MHD_quiesce_daemon() aborts if one of its threads removes the socket from epoll at that moment.
- * - A start that fails closes the socket in some cases only.
+ * A connection's socket enters the epoll set once, edge-triggered for both directions. That is
+ * enough, as a connection runs until its socket would block, or else is resumed later.
  */
 #include "http/loop.h"
 
 #include <errno.h>
-#include <limits.h>
-#include <poll.h>
-#include <sys/eventfd.h>
+#include <netinet/tcp.h>
+#include <signal.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
+#include "http/connection.h"
 #include "http/impl.h"
 
 #include "base/banned.h"
 
 enum {
+    EVENTS = 128,
     ACCEPTS = 10,   /* in a row; then the open connections and the other loops have their turn */
     RETRY_MS = 100, /* after accept() has failed, as when no descriptor is left */
 };
 
-/* ---- the thread ------------------------------------------------------------------------------ */
+struct tsm_loop {
+    struct tsm_listener *listener;
+    struct tsm_job thread;
+    /* An event points to a connection, to the queue, or to the listener for any of its sockets. */
+    int epoll;
+    struct tsm_wakeups wakeups;
+    LIST_HEAD(connection_list, tsm_connection) connections;
+    unsigned open, limit; /* connections */
+    bool listens;         /* the listening sockets are in the epoll set */
+    int64_t listen_at;    /* they stay out until then, after a failure */
+    int64_t expire_at;    /* when the deadlines of the connections are looked at next */
+};
 
-static unsigned connections_of(const struct tsm_loop *loop)
+/* ---- connections ----------------------------------------------------------------------------- */
+
+static void close_connection(struct tsm_loop *loop, struct tsm_connection *c)
 {
-    return MHD_get_daemon_info(loop->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
+    /* close() is not enough while a child process that is starting has the socket, too. */
+    (void)epoll_ctl(loop->epoll, EPOLL_CTL_DEL, c->transport.fd, NULL);
+    LIST_REMOVE(c, of_loop);
+    loop->open--;
+    tsm_connection_free(c);
 }
 
-/* Adds to `open`: since 1.0 the library counts a new connection only when it runs next, and drops
- * those above the limit. False: accept() has failed, and would fail again at once. */
-static bool accept_some(struct tsm_loop *loop, int listening, unsigned *open)
+static void run_connection(struct tsm_loop *loop, struct tsm_connection *c)
+{
+    if (!tsm_connection_run(c))
+        close_connection(loop, c);
+    else if (c->deadline < loop->expire_at)
+        loop->expire_at = c->deadline;
+}
+
+static void run_resumed(struct tsm_loop *loop, struct tsm_wakeup *list)
+{
+    while (list) {
+        struct tsm_connection *c = (struct tsm_connection *)list;
+        list = list->next;
+        run_connection(loop, c);
+    }
+}
+
+/* Closes the connections whose time is up. This walks all of them, so at most once a second. */
+static void expire(struct tsm_loop *loop, int64_t now)
+{
+    int64_t first = INT64_MAX;
+    for (struct tsm_connection *c = LIST_FIRST(&loop->connections), *next; c; c = next) {
+        next = LIST_NEXT(c, of_loop);
+        if (!c->suspended && c->deadline <= now)
+            close_connection(loop, c);
+        else if (!c->suspended && c->deadline < first)
+            first = c->deadline;
+    }
+    loop->expire_at = first < now + TSM_SEC ? now + TSM_SEC : first;
+}
+
+/* ---- new connections ------------------------------------------------------------------------- */
+
+/* Without memory the socket is closed, which tells the client. */
+static void add_connection(struct tsm_loop *loop, int fd, const union tsm_http_peer *peer)
+{
+    if (!loop->listener->local)
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    struct tsm_connection *c = tsm_connection_new(loop->listener, &loop->wakeups, fd, peer);
+    if (!c)
+        return;
+    LIST_INSERT_HEAD(&loop->connections, c, of_loop);
+    loop->open++;
+    struct epoll_event e = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, .data.ptr = c};
+    if (epoll_ctl(loop->epoll, EPOLL_CTL_ADD, fd, &e) != 0) /* its first event comes at once */
+        close_connection(loop, c);
+}
+
+static void accept_some(struct tsm_loop *loop, int listening)
 {
     struct tsm_listener *l = loop->listener;
-    for (int i = 0; i < ACCEPTS && *open < loop->limit && !atomic_load(&l->retired); i++) {
-        struct sockaddr_storage from;
-        socklen_t size = sizeof from;
-        int fd = accept4(listening, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    for (int i = 0; i < ACCEPTS && loop->open < loop->limit && !atomic_load(&l->retired); i++) {
+        union tsm_http_peer peer = {0};
+        int fd = accept4(listening, &peer.any, &(socklen_t){sizeof peer},
+                         SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (fd < 0 && errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
+            loop->listen_at = tsm_monotonic() + RETRY_MS * TSM_MSEC;
         if (fd < 0)
-            return errno == EAGAIN || errno == EINTR || errno == ECONNABORTED;
-        /* Without memory it closes the connection, which tells the client. */
-        (void)MHD_add_connection(loop->daemon, fd, (struct sockaddr *)&from, size);
-        ++*open;
+            return;
+        add_connection(loop, fd, &peer);
     }
-    return true;
 }
 
-/* Looks after the connections that wait. Returns for how many milliseconds the loop may sleep. */
-static int settle(struct tsm_loop *loop, int most)
+static void set_listening(struct tsm_loop *loop, bool listens)
 {
-    MHD_UNSIGNED_LONG_LONG due;
-    int64_t now = tsm_monotonic();
-    int64_t handshake = tsm_handshakes_suspend(&loop->handshakes, now);
-    int64_t trim = tsm_idle_trim(&loop->idle, now);
-    int64_t sweep = tsm_visits_sweep(&loop->listener->visits, now);
-    int64_t next = handshake < trim ? handshake : trim;
-    int64_t left = (sweep < next ? sweep : next) - now;
-    if (left / TSM_MSEC < most)
-        most = left > 0 ? (int)(left / TSM_MSEC) + 1 : 0;
-    return MHD_get_timeout(loop->daemon, &due) == MHD_YES && due < (unsigned)most ? (int)due : most;
-}
-
-/* Waits until there is work, at most that many milliseconds, and does it. False: as for
- * accept_some(). */
-static bool take_turn(struct tsm_loop *loop, bool accepts, int most)
-{
-    enum { WAKE, HANDSHAKES, HANGUPS, DAEMON, LISTENING };
     const struct tsm_sockets *sockets = &loop->listener->sockets;
-    unsigned n = LISTENING + (accepts ? sockets->n : 0);
-    bool accepted = true;
-    eventfd_t wakes;
-    struct pollfd ready[LISTENING + TSM_SOCKETS_MAX] = {
-        [WAKE] = {.fd = loop->wake, .events = POLLIN},
-        [HANDSHAKES] = {.fd = loop->handshakes.epoll, .events = POLLIN},
-        [HANGUPS] = {.fd = loop->hangups.epoll, .events = POLLIN},
-        [DAEMON] = {.fd = MHD_get_daemon_info(loop->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
-                    .events = POLLIN},
-    };
-    tsm_sockets_watch(sockets, ready + LISTENING);
-    (void)poll(ready, n, settle(loop, most)); /* after a failure nothing is ready */
-    if (ready[WAKE].revents)
-        (void)eventfd_read(loop->wake, &wakes);
-    if (ready[HANDSHAKES].revents)
-        tsm_handshakes_wake(&loop->handshakes);
-    unsigned open = connections_of(loop);
-    for (unsigned i = LISTENING; i < n && accepted; i++)
-        accepted = !ready[i].revents || accept_some(loop, ready[i].fd, &open);
-    tsm_hangups_run(&loop->hangups);
-    (void)MHD_run(loop->daemon);
-    return accepted;
+    struct epoll_event e = {.events = EPOLLIN, .data.ptr = loop->listener};
+    if (listens == loop->listens)
+        return;
+    loop->listens = listens;
+    for (unsigned i = 0; i < sockets->n; i++)
+        if (epoll_ctl(loop->epoll, listens ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, sockets->fd[i], &e))
+            loop->listen_at = tsm_monotonic() + RETRY_MS * TSM_MSEC;
 }
 
 /* The last loop that leaves the listening sockets closes them. */
-static void leave_socket(struct tsm_listener *l)
+static void leave_sockets(struct tsm_listener *l)
 {
     if (atomic_fetch_sub(&l->accepting, 1) == 1)
         tsm_sockets_close(&l->sockets);
+}
+
+/* ---- the thread ------------------------------------------------------------------------------ */
+
+/* Does what is due by the clock. Returns for how many milliseconds the loop may sleep, or -1. */
+static int keep_time(struct tsm_loop *loop, bool accepts)
+{
+    int64_t now = tsm_monotonic();
+    if (now >= loop->expire_at)
+        expire(loop, now);
+    set_listening(loop, accepts && loop->open < loop->limit && now >= loop->listen_at);
+    int64_t next = tsm_visits_sweep(&loop->listener->visits, now);
+    next = loop->expire_at < next ? loop->expire_at : next;
+    next = now < loop->listen_at && loop->listen_at < next ? loop->listen_at : next;
+    return next == INT64_MAX ? -1 : (int)((next - now) / TSM_MSEC) + 1;
+}
+
+static void take_turn(struct tsm_loop *loop, bool accepts)
+{
+    struct epoll_event events[EVENTS];
+    const struct tsm_sockets *sockets = &loop->listener->sockets;
+    bool has_callers = false;
+    int most = keep_time(loop, accepts);
+    int n = epoll_wait(loop->epoll, events, EVENTS,
+                       tsm_wakeups_may_sleep(&loop->wakeups) ? most : 0);
+    struct tsm_wakeup *resumed = tsm_wakeups_take(&loop->wakeups);
+    for (int i = 0; i < n; i++) {
+        if (events[i].data.ptr == loop->listener) {
+            has_callers = true;
+        } else if (events[i].data.ptr != &loop->wakeups) {
+            struct tsm_connection *c = events[i].data.ptr;
+            if (events[i].events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR))
+                tsm_connection_hang_up(c);
+            if (!c->suspended)
+                run_connection(loop, c);
+        }
+    }
+    run_resumed(loop, resumed);
+    for (unsigned i = 0; has_callers && i < sockets->n; i++)
+        accept_some(loop, sockets->fd[i]);
 }
 
 static void *run_thread(void *arg)
 {
     struct tsm_loop *loop = arg;
     struct tsm_listener *l = loop->listener;
-    const atomic_bool *stop = &loop->thread.stop;
-    int64_t retry = 0;
+    sigset_t broken_pipe; /* sendfile() has no flag against this signal */
+    sigemptyset(&broken_pipe);
+    sigaddset(&broken_pipe, SIGPIPE);
+    pthread_sigmask(SIG_BLOCK, &broken_pipe, NULL);
     (void)tsm_job_wait(&loop->thread, INT64_MAX); /* until all loops have their threads */
-    while (!atomic_load(stop) && !atomic_load(&l->retired)) {
-        bool paused = retry && tsm_monotonic() < retry;
-        bool takes = !paused && connections_of(loop) < loop->limit;
-        if (!take_turn(loop, takes, paused ? RETRY_MS : INT_MAX))
-            retry = tsm_monotonic() + RETRY_MS * TSM_MSEC;
-    }
-    leave_socket(l);
-    while (!atomic_load(stop) && connections_of(loop))
-        (void)take_turn(loop, false, INT_MAX);
-    tsm_handshakes_release(&loop->handshakes);
-    atomic_store(&loop->ended, true);
+    while (!atomic_load(&loop->thread.stop) && !atomic_load(&l->retired))
+        take_turn(loop, true);
+    set_listening(loop, false);
+    leave_sockets(l);
+    while (!atomic_load(&loop->thread.stop))
+        take_turn(loop, false);
+    run_resumed(loop, tsm_wakeups_take(&loop->wakeups)); /* the last answers get their chance */
+    while (!LIST_EMPTY(&loop->connections))
+        close_connection(loop, LIST_FIRST(&loop->connections));
     return NULL;
-}
-
-static void wake(struct tsm_loop *loop)
-{
-    (void)eventfd_write(loop->wake, 1); /* fails only if it is set already */
-}
-
-void tsm_loop_resume(struct tsm_loop *loop, struct MHD_Connection *c)
-{
-    atomic_fetch_add(&loop->resuming, 1); /* c may end before the loop is woken */
-    MHD_resume_connection(c);
-    wake(loop);
-    atomic_fetch_sub(&loop->resuming, 1);
 }
 
 /* ---- start and stop -------------------------------------------------------------------------- */
 
-static int start_loop(struct tsm_loop *loop, tsm_loop_daemon *start, void *ctx, struct tsm_err *err)
+static int start_loop(struct tsm_loop *loop, struct tsm_err *err)
 {
-    loop->handshakes.epoll = -1;
-    TAILQ_INIT(&loop->idle);
-    loop->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (loop->wake < 0 || !tsm_hangups_init(&loop->hangups, loop->limit))
+    struct epoll_event e = {.events = EPOLLIN | EPOLLET, .data.ptr = &loop->wakeups};
+    loop->expire_at = INT64_MAX;
+    loop->epoll = tsm_wakeups_init(&loop->wakeups) ? epoll_create1(EPOLL_CLOEXEC) : -1;
+    if (loop->epoll < 0 || epoll_ctl(loop->epoll, EPOLL_CTL_ADD, loop->wakeups.bell, &e) != 0)
         return tsm_err_sys(err, errno, "start the HTTP server");
-    int rc = start(loop, ctx, err);
-    return rc == TSM_OK ? tsm_job_start(&loop->thread, run_thread, loop, err) : rc;
+    return tsm_job_start(&loop->thread, run_thread, loop, err);
 }
 
-int tsm_loops_start(struct tsm_listener *l, unsigned n, tsm_loop_daemon *start, void *ctx,
-                    struct tsm_err *err)
+int tsm_loops_start(struct tsm_listener *l, unsigned n, struct tsm_err *err)
 {
     /* Together a little above the listener's limit: tsm_visit_begin() closes connections above
      * that, which takes a moment. */
@@ -163,10 +218,10 @@ int tsm_loops_start(struct tsm_listener *l, unsigned n, tsm_loop_daemon *start, 
         struct tsm_loop *loop = &l->loops[l->nloops++];
         loop->listener = l;
         loop->limit = limit;
-        rc = start_loop(loop, start, ctx, err);
+        rc = start_loop(loop, err);
         atomic_fetch_add(&l->accepting, rc == TSM_OK);
     }
-    leave_socket(l);
+    leave_sockets(l);
     for (unsigned i = 0; i < n && rc == TSM_OK; i++)
         tsm_job_wake(&l->loops[i].thread);
     return rc;
@@ -176,15 +231,7 @@ void tsm_loops_retire(struct tsm_listener *l)
 {
     atomic_store(&l->retired, true);
     for (unsigned i = 0; i < l->nloops; i++)
-        wake(&l->loops[i]);
-}
-
-bool tsm_loops_have_ended(struct tsm_listener *l)
-{
-    for (unsigned i = 0; i < l->nloops; i++)
-        if (!atomic_load(&l->loops[i].ended) || atomic_load(&l->loops[i].resuming))
-            return false;
-    return true;
+        tsm_wakeups_ring(&l->loops[i].wakeups);
 }
 
 void tsm_loops_stop(struct tsm_listener *l)
@@ -192,15 +239,11 @@ void tsm_loops_stop(struct tsm_listener *l)
     for (unsigned i = 0; i < l->nloops; i++) {
         struct tsm_loop *loop = &l->loops[i];
         tsm_job_cancel(&loop->thread);
-        if (loop->wake < 0)
-            continue;
-        wake(loop);
+        tsm_wakeups_ring(&loop->wakeups);
         tsm_job_stop(&loop->thread);
-        tsm_handshakes_release(&loop->handshakes); /* if the thread has not started */
-        if (loop->daemon)
-            MHD_stop_daemon(loop->daemon);
-        tsm_hangups_release(&loop->hangups);
-        close(loop->wake);
+        tsm_wakeups_release(&loop->wakeups);
+        if (loop->epoll >= 0)
+            close(loop->epoll);
     }
     tsm_free(l->loops);
 }

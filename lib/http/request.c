@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -11,7 +12,6 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "http/gzip.h"
-#include "http/workarounds/head.h"
 #include "http/impl.h"
 #include "http/stream.h"
 
@@ -29,31 +29,26 @@ enum {
 
 /* A number for the client. Clients with the same number take turns as one. For IPv6 it is that
  * of the network (/64), as one machine may have all addresses of it. */
-static uint64_t address_of(struct MHD_Connection *c)
+static uint64_t address_of(const union tsm_http_peer *peer)
 {
-    const union MHD_ConnectionInfo *info = MHD_get_connection_info(
-        c, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
-    const struct sockaddr *a = info ? info->client_addr : NULL;
-    if (a && a->sa_family == AF_INET)
-        return tsm_hash(tsm_str((const char *)&((const struct sockaddr_in *)a)->sin_addr, 4));
-    if (!a || a->sa_family != AF_INET6)
+    if (peer->any.sa_family == AF_INET)
+        return tsm_hash(tsm_str((const char *)&peer->four.sin_addr, 4));
+    if (peer->any.sa_family != AF_INET6)
         return 0;
-    const struct in6_addr *six = &((const struct sockaddr_in6 *)a)->sin6_addr;
+    const struct in6_addr *six = &peer->six.sin6_addr;
     return IN6_IS_ADDR_V4MAPPED(six) ? tsm_hash(tsm_str((const char *)six + 12, 4))
                                      : tsm_hash(tsm_str((const char *)six, 8));
 }
 
-struct tsm_request *tsm_request_new(struct tsm_loop *loop, struct MHD_Connection *c,
-                                    const char *uri)
+struct tsm_request *tsm_request_new(const struct tsm_listener *l, const union tsm_http_peer *peer)
 {
-    const struct tsm_listener *l = loop->listener;
     struct tsm_request *r = tsm_calloc(1, sizeof *r);
     r->server = l->server;
     r->app = l->server->app;
     r->local = l->local;
-    r->connection = c;
-    r->loop = loop;
-    r->address = address_of(c);
+    r->version = "HTTP/1.1";
+    r->peer = *peer;
+    r->address = address_of(peer);
     tsm_account_init(&r->account, r->app->memory, 0);
     atomic_store(&r->refs, 1);
     pthread_mutex_lock(&l->server->mutex);
@@ -61,7 +56,6 @@ struct tsm_request *tsm_request_new(struct tsm_loop *loop, struct MHD_Connection
     atomic_fetch_add(&r->settings->refs, 1);
     pthread_mutex_unlock(&l->server->mutex);
     r->opt = &r->settings->opt;
-    r->uri = tsm_arena_str(&r->arena, tsm_str_of(uri));
     return r;
 }
 
@@ -96,21 +90,30 @@ void tsm_request_unref(struct tsm_request *r)
 
 struct tsm_str tsm_request_field(const struct tsm_request *r, const char *name)
 {
-    return tsm_head_value(tsm_str_of(
-        r->connection ? MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, name) : NULL));
+    size_t n = strlen(name);
+    for (size_t i = 0; i < r->nfields; i++)
+        if (r->fields[i].name.n == n && strncasecmp(r->fields[i].name.p, name, n) == 0)
+            return r->fields[i].value;
+    return tsm_str(NULL, 0);
+}
+
+bool tsm_request_takes_gzip(const struct tsm_request *r)
+{
+    return r->accept_encoding.n && memmem(r->accept_encoding.p, r->accept_encoding.n, "gzip", 4);
+}
+
+bool tsm_request_is_http_1_0(const struct tsm_request *r)
+{
+    return strcmp(r->version, "HTTP/1.0") == 0;
 }
 
 void tsm_request_host(struct tsm_buf *out, const struct tsm_request *r)
 {
-    const union MHD_ConnectionInfo *info =
-        r->connection ? MHD_get_connection_info(r->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)
-                      : NULL;
     char host[INET6_ADDRSTRLEN] = "";
-    const struct sockaddr *a = info ? info->client_addr : NULL;
-    if (a && a->sa_family == AF_INET)
-        (void)inet_ntop(AF_INET, &((const struct sockaddr_in *)a)->sin_addr, host, sizeof host);
-    else if (a && a->sa_family == AF_INET6)
-        (void)inet_ntop(AF_INET6, &((const struct sockaddr_in6 *)a)->sin6_addr, host, sizeof host);
+    if (r->peer.any.sa_family == AF_INET)
+        (void)inet_ntop(AF_INET, &r->peer.four.sin_addr, host, sizeof host);
+    else if (r->peer.any.sa_family == AF_INET6)
+        (void)inet_ntop(AF_INET6, &r->peer.six.sin6_addr, host, sizeof host);
     const char *text = strncmp(host, "::ffff:", 7) == 0 ? host + 7 : host;
     tsm_buf_puts(out, *text ? text : "@");
 }
@@ -165,7 +168,7 @@ static bool asks_for_html(const struct tsm_request *r)
     return accept.n && memmem(accept.p, accept.n, "text/html", 9);
 }
 
-void tsm_request_begin(struct tsm_request *r, const char *method, const char *version)
+void tsm_request_begin(struct tsm_request *r, bool well_formed)
 {
     char allowed[TSM_ALLOWED_MAX];
     const struct tsm_routes *table = NULL;
@@ -173,8 +176,6 @@ void tsm_request_begin(struct tsm_request *r, const char *method, const char *ve
     r->begun = true;
     r->started = tsm_monotonic();
     r->wall = tsm_now();
-    r->method = tsm_arena_str(a, tsm_str_of(method));
-    r->version = tsm_arena_str(a, tsm_str_of(version)).p;
     split_uri(r);
     tsm_form_urlencoded(&r->url, r->query, a);
     r->content_type = tsm_arena_str(a, tsm_request_field(r, "Content-Type"));
@@ -198,11 +199,9 @@ void tsm_request_begin(struct tsm_request *r, const char *method, const char *ve
     r->ctx = table ? table->ctx : NULL;
     r->app->begin(r->app->ctx, r);
     (void)tsm_parse_uint(tsm_request_field(r, "Content-Length"), &r->content_length);
-    const char *fault = tsm_head_fault(r, method, version);
-    if (fault) {
-        tsm_request_plain(r, TSM_HTTP_BAD_REQUEST,
-                          tsm_arena_printf(a, "400 Bad Request: %s", fault));
-    } else if (long_headers) {
+    if (!well_formed)
+        return;
+    if (long_headers) {
         tsm_request_plain(r, TSM_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE,
                           "Origin or X-Request-Id is too long\n");
     } else if (!r->route && allowed[0]) {
@@ -211,7 +210,6 @@ void tsm_request_begin(struct tsm_request *r, const char *method, const char *ve
     } else if (!r->route) {
         tsm_request_plain(r, TSM_HTTP_NOT_FOUND, "404 page not found\n");
     }
-    r->close = fault;
 }
 
 /* ---- the body -------------------------------------------------------------------------------- */

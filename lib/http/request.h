@@ -8,18 +8,29 @@
 #ifndef TSM_NET_HTTP_REQUEST_H
 #define TSM_NET_HTTP_REQUEST_H
 
-#include <microhttpd.h>
+#include <netinet/in.h>
 #include <stdatomic.h>
 
 #include "base/account.h"
 #include "http/form.h"
-#include "http/workarounds/head.h"
 #include "http/workers.h"
 #include "http/route.h"
 #include "http/server.h"
 #include "http/status.h"
 
 enum { TSM_HEADERS_MAX = 20 };
+
+/* A header of a request. The value has no blanks around it, and is terminated. */
+struct tsm_head_field {
+    struct tsm_str name, value;
+};
+
+/* The address of a client. On the Unix socket, only the family is meaningful. */
+union tsm_http_peer {
+    struct sockaddr any;
+    struct sockaddr_in four;
+    struct sockaddr_in6 six;
+};
 
 struct tsm_request {
     /* ---- what was asked; texts are in the arena ---- */
@@ -70,17 +81,21 @@ struct tsm_request {
     /* ---- for the files of http alone ---- */
     const struct tsm_application *app;
     struct tsm_settings *settings;
-    struct MHD_Connection *connection;
-    struct tsm_loop *loop; /* that serves the connection */
+    struct tsm_head_field *fields;
+    size_t nfields;
+    union tsm_http_peer peer;
+    struct tsm_wakeup *wakeup; /* resumes the connection; valid while that is suspended */
+    struct tsm_visit *visit;   /* the connection as its listener knows it; valid as long */
     atomic_uint refs;
-    atomic_int phase;                    /* enum tsm_phase */
-    uint64_t address;                    /* a hash of the client's */
-    struct tsm_workers *pool;            /* the last one that has worked on the request, */
-    struct tsm_work job;                 /* its place there, */
+    atomic_bool completed;    /* the connection is gone, or serves another request */
+    bool client_gone;         /* the client has closed its end; guarded by the server's mutex */
+    bool watched;             /* see tsm_request_watch(); guarded by the same */
+    uint64_t address;         /* a hash of the client's */
+    struct tsm_workers *pool; /* the last one that has worked on the request, */
+    struct tsm_work job;      /* its place there, */
     void (*then)(struct tsm_request *r); /* and what it does with the request */
     struct tsm_request *newer, *older;   /* in the list of running requests */
     unsigned workers;                    /* for whom the request stays in that list */
-    enum tsm_head_form head_form;        /* when its first line came */
     bool begun;                          /* the head has been read */
     uint64_t content_length;             /* 0: not known */
     struct tsm_gunzip *gunzip;           /* Content-Encoding: gzip */
@@ -99,6 +114,7 @@ struct tsm_str tsm_request_value(const struct tsm_request *r, struct tsm_str nam
 /* Appends the client's IP address, or "@" for the Unix socket. */
 void tsm_request_host(struct tsm_buf *out, const struct tsm_request *r);
 bool tsm_request_takes_gzip(const struct tsm_request *r);
+bool tsm_request_is_http_1_0(const struct tsm_request *r);
 
 /* Whether the request's Origin is one of allow_origins, whose scripts may see the answer. */
 bool tsm_request_origin_is_allowed(const struct tsm_request *r);
@@ -132,7 +148,7 @@ void tsm_request_lacks_memory(struct tsm_request *r, const char *text);
  * when nobody can tell whether it was done, 409 when another group has to be asked, else 500. */
 void tsm_request_failed(struct tsm_request *r, int code, const char *text);
 
-/* ---- requests that threads work on (connection.c) -------------------------------------------- */
+/* ---- requests that threads work on (dispatch.c) ---------------------------------------------- */
 
 /* Lets a thread of the pool go on with the request. When the pool has too much to do, the client is
  * told to come again. */

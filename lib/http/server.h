@@ -1,13 +1,15 @@
 /*
- * http/server.h: an HTTP server on TCP and on a Unix socket, by libmicrohttpd. It knows nothing
- * of what it serves: that is an application (application.h) with its routes (route.h).
+ * http/server.h: an HTTP server on TCP and on a Unix socket, by llhttp and OpenSSL. It knows
+ * nothing of what it serves: that is an application (application.h) with its routes (route.h).
  *
  *   server.c      the server as a whole: start, reload, stop; listen.c, visit.c: its sockets
- *   loop.c        its threads; handshake.c, idle.c: connections that wait for their clients
- *   hangup.c      what a client sent before its connection broke
- *   connection.c  the way of a request through its connection; pool.c: threads that work on it
- *   request.c     one request: head (head.c), parameters (form.c), body (gzip.c), answers
- *   answer.c      sends an answer; stream.c: one that is longer than memory
+ *   loop.c        the threads of the network; wakeups.c: how other threads reach them
+ *   connection.c  the states of a connection, and its timeouts
+ *   transport.c   its bytes, plain or by TLS; tls.c: the certificate and the versions of TLS
+ *   parser.c      splits the bytes into requests
+ *   request.c     one request: its route, parameters (form.c), body (gzip.c) and answer
+ *   dispatch.c    runs its handler; workers.c: the threads that work on it
+ *   answer.c      writes the answer; stream.c: one that is longer than memory
  */
 #ifndef TSM_NET_HTTP_SERVER_H
 #define TSM_NET_HTTP_SERVER_H

@@ -13,8 +13,8 @@
 #include "base/assert.h"
 #include "base/time.h"
 #include "base/wait.h"
-#include "http/loop.h"
 #include "http/request.h"
+#include "http/wakeups.h"
 
 #include "base/banned.h"
 
@@ -77,7 +77,7 @@ static void wake(struct tsm_stream *s)
     if (!s->parked)
         return;
     s->parked = false;
-    tsm_loop_resume(s->r->loop, s->r->connection);
+    tsm_wakeups_add(s->r->wakeup);
 }
 
 static bool is_full(const struct tsm_stream *s)
@@ -219,15 +219,12 @@ static bool refill(struct tsm_stream *s)
     return true;
 }
 
-ssize_t tsm_stream_read(void *request, uint64_t pos, char *p, size_t max)
+ssize_t tsm_stream_read(struct tsm_stream *s, void *p, size_t max)
 {
-    struct tsm_request *r = request;
-    struct tsm_stream *s = r->stream;
     ssize_t n = 0;
-    (void)pos;
     pthread_mutex_lock(&s->mutex);
     if ((s->ended && s->failed) || (!s->len && s->from < s->to && !refill(s))) {
-        n = MHD_CONTENT_READER_END_WITH_ERROR;
+        n = TSM_STREAM_FAILED;
     } else if (s->len) {
         size_t fits = s->len < RING - s->head ? s->len : RING - s->head;
         fits = fits < max ? fits : max;
@@ -237,12 +234,9 @@ ssize_t tsm_stream_read(void *request, uint64_t pos, char *p, size_t max)
         if (s->len <= RING / 2)
             pthread_cond_signal(&s->room);
         n = (ssize_t)fits;
-        r->sent += fits;
-    } else if (s->ended) {
-        n = MHD_CONTENT_READER_END_OF_STREAM;
-    } else {
+    } else if (!s->ended) {
         s->parked = true;
-        MHD_suspend_connection(r->connection);
+        n = TSM_STREAM_EMPTY;
     }
     pthread_mutex_unlock(&s->mutex);
     return n;

@@ -35,8 +35,11 @@ int tsm_stream_put(void *stream, const void *p, size_t n, struct tsm_err *err);
  * the client knows. */
 void tsm_stream_end(struct tsm_stream *s, bool failed);
 
-/* For the side of the network: the client has gone; and an MHD_ContentReaderCallback. */
+/* For the connection: nobody will read any more. */
 void tsm_stream_gone(struct tsm_stream *s);
-ssize_t tsm_stream_read(void *request, uint64_t pos, char *p, size_t max);
+/* For the connection: returns the number of bytes, 0 at the end, or one of these two. After EMPTY
+ * the connection must be suspended; the stream resumes it. */
+enum { TSM_STREAM_EMPTY = -1, TSM_STREAM_FAILED = -2 };
+ssize_t tsm_stream_read(struct tsm_stream *s, void *p, size_t max);
 
 #endif

@@ -55,7 +55,7 @@ static void take_out(struct tsm_visits *all, struct tsm_visit *v)
     *(v->newer ? &v->newer->older : &all->newest) = v->older;
 }
 
-/* Shuts a socket down. MHD closes its descriptor later, after tsm_visit_end(). */
+/* Shuts a socket down. The loop closes its descriptor later, after tsm_visit_end(). */
 static void close_one(struct tsm_visits *all)
 {
     struct tsm_visit *chosen = NULL;

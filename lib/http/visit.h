@@ -10,11 +10,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "http/workarounds/handshake.h"
-#include "http/workarounds/hangup.h"
-#include "http/workarounds/idle.h"
-
-struct tsm_request;
 struct tsm_visit;
 
 struct tsm_visits {
@@ -36,11 +31,7 @@ struct tsm_visit {
     struct tsm_visit *older, *newer;
     int fd;
     bool watched;
-    struct tsm_hangup hangup;
     enum tsm_visit_state state;
-    struct tsm_handshake handshake;
-    struct tsm_idle idle;
-    struct tsm_request *early; /* its first line has come, the rest of its head has not */
 };
 
 /* How many connections a listener may have if this many are wanted: the limit on open files is

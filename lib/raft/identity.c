@@ -128,26 +128,6 @@ static int on_server_key(SSL *ssl, const unsigned char *name, size_t len, SSL_SE
     return 1;
 }
 
-/* ---- certificates ---- */
-
-static int use_certificates(SSL_CTX *tls, char *const *paths, struct tsm_err *err)
-{
-    const char *certificate = paths[1], *private_key = paths[2], *authority = paths[3], *bad = NULL;
-    if (!certificate)
-        return TSM_OK;
-    if (SSL_CTX_use_certificate_chain_file(tls, certificate) != 1)
-        bad = certificate;
-    else if (SSL_CTX_use_PrivateKey_file(tls, private_key, SSL_FILETYPE_PEM) != 1 ||
-             SSL_CTX_check_private_key(tls) != 1)
-        bad = private_key;
-    else if (SSL_CTX_load_verify_locations(tls, authority, NULL) != 1)
-        bad = authority;
-    const char *reason = bad ? ERR_reason_error_string(ERR_peek_last_error()) : NULL;
-    ERR_clear_error();
-    return bad ? tsm_err_set(err, TSM_EUSAGE, "%s: %s", bad, reason ? reason : "cannot be used")
-               : TSM_OK;
-}
-
 /* ---- reading the files ---- */
 
 static SSL_CTX *make_tls(struct tsm_identity *id, struct tsm_err *err)
@@ -165,7 +145,8 @@ static SSL_CTX *make_tls(struct tsm_identity *id, struct tsm_err *err)
     SSL_CTX_set_verify(tls, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_psk_use_session_callback(tls, on_client_key);
     SSL_CTX_set_psk_find_session_callback(tls, on_server_key);
-    if (use_certificates(tls, id->paths, err) == TSM_OK)
+    if (!id->paths[1] ||
+        tsm_certificate_present(tls, id->paths[1], id->paths[2], id->paths[3], err) == TSM_OK)
         return tls;
     SSL_CTX_free(tls);
     return NULL;

@@ -3,11 +3,29 @@
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <time.h>
 
 #include "base/time.h"
 #include "base/banned.h"
+
+int tsm_certificate_present(SSL_CTX *tls, const char *certificate, const char *key,
+                            const char *authority, struct tsm_err *err)
+{
+    const char *bad = NULL;
+    if (SSL_CTX_use_certificate_chain_file(tls, certificate) != 1)
+        bad = certificate;
+    else if (SSL_CTX_use_PrivateKey_file(tls, key, SSL_FILETYPE_PEM) != 1 ||
+             SSL_CTX_check_private_key(tls) != 1)
+        bad = key;
+    else if (authority && SSL_CTX_load_verify_locations(tls, authority, NULL) != 1)
+        bad = authority;
+    const char *reason = bad ? ERR_reason_error_string(ERR_peek_last_error()) : NULL;
+    ERR_clear_error();
+    return bad ? tsm_err_set(err, TSM_EUSAGE, "%s: %s", bad, reason ? reason : "cannot be used")
+               : TSM_OK;
+}
 
 uint64_t tsm_certificate_expiry(struct tsm_str pem)
 {

@@ -1,10 +1,17 @@
-/* sys/certificate.h: when certificates expire, and whether peers would accept them. */
+/* sys/certificate.h: loads certificates; tells when they expire, and whether peers accept them. */
 #ifndef TSM_SYS_CERTIFICATE_H
 #define TSM_SYS_CERTIFICATE_H
 
+#include <openssl/types.h>
 #include <stdint.h>
 
+#include "base/err.h"
 #include "base/str.h"
+
+/* Makes the context present the chain in a PEM file, with its key. Unless `authority` is NULL, the
+ * context trusts the CAs in that file. TSM_EUSAGE names the file that cannot be used. */
+int tsm_certificate_present(SSL_CTX *tls, const char *certificate, const char *key,
+                            const char *authority, struct tsm_err *err);
 
 /* Returns the earliest expiry of the certificates in `pem`, in Unix seconds, or 0 without any. */
 uint64_t tsm_certificate_expiry(struct tsm_str pem);

@@ -146,19 +146,6 @@ int tsm_sockets_listen(const char *address, int type, int any, struct tsm_socket
     return TSM_OK;
 }
 
-int tsm_sockets_copy(const struct tsm_sockets *s, struct tsm_sockets *copy, struct tsm_err *err)
-{
-    for (*copy = (struct tsm_sockets){0}; copy->n < s->n; copy->n++) {
-        copy->fd[copy->n] = fcntl(s->fd[copy->n], F_DUPFD_CLOEXEC, 0);
-        if (copy->fd[copy->n] < 0) {
-            int cause = errno;
-            tsm_sockets_close(copy);
-            return tsm_err_sys(err, cause, "duplicate a socket");
-        }
-    }
-    return TSM_OK;
-}
-
 void tsm_sockets_close(const struct tsm_sockets *s)
 {
     for (unsigned i = 0; i < s->n; i++)

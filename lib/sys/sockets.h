@@ -25,8 +25,6 @@ struct addrinfo *tsm_sockets_resolve(const char *address, const struct addrinfo 
  * SOCK_DGRAM. `any` is the family for an empty host: AF_INET, or AF_INET6 for both. */
 int tsm_sockets_listen(const char *address, int type, int any, struct tsm_sockets *s,
                        struct tsm_err *err);
-/* Duplicates the descriptors of s into `copy`. */
-int tsm_sockets_copy(const struct tsm_sockets *s, struct tsm_sockets *copy, struct tsm_err *err);
 void tsm_sockets_close(const struct tsm_sockets *s); /* accepts a zeroed struct */
 
 unsigned tsm_sockets_port(const struct tsm_sockets *s);

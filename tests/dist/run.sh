@@ -52,9 +52,9 @@ old_glibc_root() {
         chroot "$root" /lib64/libc.so.6 | grep -F 'version 2.34'
 }
 
-# The libraries of which Ubuntu 22.04 has versions that lack something; GnuTLS is older still.
+# The libraries of which Ubuntu 22.04 has versions that lack something.
 use_old_libraries() {
-    from_conda old-libraries libcurl=7.81 openssl=3.0 zstd=1.4.8 gnutls=3.6.13 &&
+    from_conda old-libraries libcurl=7.81 openssl=3.0 zstd=1.4.8 &&
         cp -a "$ROOTS"/old-libraries/lib/*.so.* "$root/usr/lib/tsmkit" &&
         ln -s $SYSTEM_BUNDLE "$root/etc/ssl/cert.pem" # This libcurl does not know /etc/ssl/certs.
 }
@@ -63,7 +63,7 @@ use_old_libraries() {
 packages() {
     bare_root "$1" && cp "$files"/*_"$arch".deb "$root/root" &&
         inside "$root" 'apt-get install -y --no-install-recommends ./*.deb systemd-standalone-sysusers' &&
-        inside "$root" 'ldd /usr/bin/tsm-raftd' | grep -F /usr/lib/tsmkit/libmicrohttpd &&
+        inside "$root" 'ldd /usr/bin/tsm-raftd' | grep -F /usr/lib/tsmkit/libjwt &&
         "${2-true}" && smoke /usr/bin $SYSTEM_BUNDLE
 }
 

@@ -57,7 +57,7 @@ wait $! || [ $? = 137 ]
 "${as_user[@]}" "$@" &
 answers $url/health
 has_sum 7 -H $url
-# Only a tested version of libmicrohttpd keeps the connection.
+# The second request uses the connection of the first.
 [ "$(curl -s --noproxy '*' -w '%{num_connects}' $url/ping $url/ping)" = 10 ]
 tsm query -H $url "CREATE USER reader WITH PASSWORD 'secret'" # needs libcrypt
 tsm cluster -d $data backup /tmp/backup
@@ -84,7 +84,7 @@ tsm ship "${pool[@]}" -d $data --backup monday
 tsm ship "${pool[@]}" --restore monday -d /tmp/monday
 has_sum 7 -d /tmp/monday
 
-# These need libzstd and GnuTLS.
+# These need libzstd and OpenSSL.
 tsm compact -d /tmp/monday --cold 0 --dense all
 chmod a+r certs/private.key
 tsm raftd -d /tmp/monday --tls-certificate /tmp/certs/public.crt --tls-key /tmp/certs/private.key &

@@ -123,7 +123,7 @@ signal.pause()' "apt/var/$lock" 3>&- &
 
 # dry_make ARGUMENT...: sets `output` to the commands of this make alone.
 dry_make() {
-    MAKEFLAGS='' SANITIZER='' run -0 make -n -C "$root" LIBRAFT=none MAKE=: "$@"
+    MAKEFLAGS='' SANITIZER='' run -0 make -n -C "$root" LIBRAFT=none LLHTTP=none MAKE=: "$@"
 }
 
 @test "make test needs no server but influxd, no second compiler and no older release" {
@@ -163,13 +163,25 @@ pin() {
 @test "libraft comes from Debian by its checksum if apt's sources have another version" {
     stand_in apt-cache 'echo "libraft-dev | 0.18.1-1 | mirror"'
     pack_libraft mirror/pool/main/r/raft/libraft-dev_0.22.1-1+b1
-    LC_ALL=C run -1 sh scripts/fetch-libraft.sh raft
+    LC_ALL=C run -1 sh scripts/fetch-library.sh raft raft
     [[ $output == *"Hash Sum mismatch"*LIBRAFT=FOLDER* ]]
     run -1 compgen -G 'raft*'
     pin mirror/pool/main/r/raft/*
-    sh scripts/fetch-libraft.sh raft
+    sh scripts/fetch-library.sh raft raft
     [ "$(echo raft*/*)" = 'raft/libraft.a raft/raft.h' ]
     run -1 grep -E '^sudo|download|://' calls
+}
+
+@test "llhttp comes in the same way, also for another architecture" {
+    stand_in apt-cache 'echo "libllhttp-dev | 9.1.3-1 | mirror"'
+    mkdir -p package/usr/{include,lib/cpu}
+    touch package/usr/{include/llhttp.h,lib/cpu/libllhttp.a}
+    pack mirror/pool/main/n/node-undici/libllhttp-dev_9.2.1~7.3.0+dfsg1+~cs24.12.11-1_arm64.deb
+    FOREIGN=arm64 run -1 sh scripts/fetch-library.sh llhttp llhttp
+    [[ $output == *LLHTTP=FOLDER* ]]
+    pin mirror/pool/main/n/node-undici/*
+    FOREIGN=arm64 sh scripts/fetch-library.sh llhttp llhttp
+    [ "$(echo llhttp*/*)" = 'llhttp/libllhttp.a llhttp/llhttp.h' ]
 }
 
 @test "make test fetches dygraphs and a newer bats once, and runs in a path with a space" {
@@ -184,8 +196,8 @@ pin() {
     cp -r scripts "$root"/{Makefile,CHANGELOG.md,dist} 'my src'
     cp "$root"/tests/{run,programs}.sh 'my src/tests'
     for _ in first second; do
-        MAKEFLAGS='' run -0 make -s -C 'my src' BUILD=build LIBRAFT=none MAKE=: DYGRAPHS_ROOT=none \
-            deps-check test TESTS=tools/query.bats
+        MAKEFLAGS='' run -0 make -s -C 'my src' BUILD=build LIBRAFT=none LLHTTP=none MAKE=: \
+            DYGRAPHS_ROOT=none deps-check test TESTS=tools/query.bats
         [ "${lines[-1]}" = '1 passed, 0 failed, 0 skipped' ]
         rm -rf mirror
     done
@@ -218,8 +230,8 @@ pin() {
     pack_libraft libraft-dev_0.22.1-1
     stand_in apt-cache 'printf "libraft-dev | %s | mirror\n" 0.23.0-1 0.22.1-1'
     stand_in apt-get "cp '$PWD'/*.deb ."
-    sh scripts/fetch-libraft.sh first
-    sh scripts/fetch-libraft.sh second
+    sh scripts/fetch-library.sh raft first
+    sh scripts/fetch-library.sh raft second
     ls {first,second}/libraft.a
     [ "$(grep -c 'download libraft-dev=0.22.1-1' calls)" -eq 1 ]
 }

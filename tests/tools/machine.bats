@@ -156,11 +156,12 @@ libraft() {
     done
     rm modules/{libjwt,snappy}.pc
     PKG_CONFIG_LIBDIR=$PWD/modules PKG_CONFIG_PATH='' run -2 build APT= DYGRAPHS=none.js \
-        LIBRAFT="$PWD/none" demo
+        LIBRAFT="$PWD/none" LLHTTP="$PWD/none" demo
     [[ ${lines[1]} == *"pkg-config: snappy libjwt" ]]
     [[ ${lines[2]} == "missing: none.js"* ]]
-    [[ ${lines[3]} == "missing: libraft"*LIBRAFT=FOLDER* ]]
-    [ ${#lines[@]} -eq 4 ]
+    [[ ${lines[3]} == "missing: "*llhttp*LLHTTP=FOLDER* ]]
+    [[ ${lines[4]} == "missing: libraft"*LIBRAFT=FOLDER* ]]
+    [ ${#lines[@]} -eq 5 ]
     [ ! -e build ]
 }
 
@@ -190,6 +191,17 @@ libraft() {
     printf '%s\n' '#if 0' 'typedef OLD_FIELDS old;' '#endif' >>head/raft.h
     run -2 build LIBRAFT="$PWD/head" "$PWD/build/prerequisites"
     [[ $output == "this libraft is newer than the tag v0.22.1"* ]]
+}
+
+@test "llhttp comes from a given folder, from version 9.2 on" {
+    mkdir own && touch own/libllhttp.a
+    printf '#define LLHTTP_VERSION_%s %s\n' MAJOR 9 MINOR 1 >own/llhttp.h
+    run -2 build LLHTTP="$PWD/own" "$PWD/build/prerequisites"
+    [[ $output == "llhttp 9.1 is too old"* ]]
+    sed -i 's/ 1$/ 10/' own/llhttp.h
+    run -0 build LLHTTP="$PWD/own" "$PWD/build/prerequisites"
+    run -0 build LLHTTP="$PWD/own" -n "$PWD/build/tsm-raftd"
+    [[ $output == *"-isystem $PWD/own "*" $PWD/own/libllhttp.a "* ]]
 }
 
 @test "libjwt must have the API of its versions 1 and 2" {

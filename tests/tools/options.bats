@@ -320,7 +320,7 @@ loads() {
 @test "a filter is not linked to the libraries of servers, and says so when one is missing" {
     for p in "${programs[@]}"; do
         [[ $p == tsm-@(raftd|proxy|ship|cluster) ]] ||
-            run -1 grep -E 'curl|ssl|crypto|gnutls|microhttpd|jwt' <(readelf -d "$BUILD/$p")
+            run -1 grep -E 'curl|ssl|crypto|jwt' <(readelf -d "$BUILD/$p")
     done
     readelf -p .note.dlopen "$BUILD/tsm-query" | grep -F '"soname":["libcurl.so.4"]'
     mkdir "$BATS_TEST_TMPDIR/broken"

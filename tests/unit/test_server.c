@@ -3,7 +3,6 @@
  * wait, fail and come late; readers that are slow or go away; bodies, heads and methods that are
  * wrong; the end of the server while all of this goes on.
  */
-#include <microhttpd.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -152,6 +151,16 @@ static void test_keep_alive(void **state)
             "\r\n9\r\nvalue=2 2\r\n0\r\n\r\n");
     assert_int_equal(hear(fd, &b), 204);
     assert_string_equal(served.last, "cpu value=2 2");
+    /* The connection outlasts the chunks, and a line feed in their data is no end of a line. */
+    for (const char *p =
+             "POST /write?db=db HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n"
+             "1\r\n\n\r\nd\r\ncpu value=3 3\r\n0\r\n\r\n";
+         *p; p++)
+        put(fd, p, 1);
+    assert_int_equal(hear(fd, &b), 204);
+    assert_string_equal(served.last, "cpu value=3 3");
+    say(fd, WRITE);
+    assert_int_equal(hear(fd, &b), 204);
     close(fd);
     stop_server();
     tsm_buf_release(&b);
@@ -284,6 +293,8 @@ static void test_hidden_requests(void **state)
         "GET /ping HTTP/1.1\nHost: x\r\n\r\n",
         HEAD "X: a \nContent-Length: 0\r\n\r\n",
         HEAD "Transfer-Encoding: chunked\r\n\r\n5\nm v=1\n0\n\n",
+        HEAD "Transfer-Encoding: chunked\r\n\r\n6\r\nm v=1\r\n0\r\n\r\n",
+        HEAD "Transfer-Encoding: chunked\r\n\r\n5\r\nm v=1\r\n0\r\nX: y\n\r\n",
         HEAD "Transfer-Encoding: chunked\r\n\r\n5;x\nm v=1\r\n0\r\n\r\n",
     };
     struct tsm_buf b = {0};
@@ -302,10 +313,7 @@ static void test_hidden_requests(void **state)
         close(fd);
         if (strstr((char *)b.data, "\"version\""))
             fail_msg("the request behind this one is answered: %s", cases[i]);
-        /* Newer versions of the library refuse an unknown coding themselves. */
-        bool unknown = strstr(cases[i], "Transfer-Encoding") &&
-                       strstr((char *)b.data, "HTTP/1.1 501 ");
-        if (refused && !unknown)
+        if (refused)
             assert_has(&b, "HTTP/1.1 400 ");
     }
     stop_server();
@@ -329,10 +337,8 @@ static void test_sound_heads(void **state)
         for (size_t at = 0; at < text.len; at += piece)
             put(fd, (char *)text.data + at, text.len - at < piece ? text.len - at : piece);
         assert_int_equal(hear(fd, &b), 204);
-        if (MHD_get_version()[0] == '0') { /* later parsers hide how late lines have ended */
-            say(fd, WRITE);
-            assert_int_equal(hear(fd, &b), 204);
-        }
+        say(fd, WRITE);
+        assert_int_equal(hear(fd, &b), 204);
         close(fd);
     }
     stop_server();

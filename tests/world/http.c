@@ -1,13 +1,12 @@
 /*
  * tests/world/http.c: simulated requests.
  *
- * A request goes over as a whole, and so does its answer. Between them a thread of the server calls
- * what libmicrohttpd would call.
+ * A request goes over as a whole, and so does its answer. Between them a thread of the server runs
+ * a real connection, in the place of an event loop.
  */
 #include "http.h"
 
 #include <arpa/inet.h>
-#include <microhttpd.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,9 +15,9 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/num.h"
+#include "http/connection.h"
 #include "http/impl.h"
 #include "http/listen.h"
-#include "http/watch.h"
 #include "network.h"
 #include "process.h"
 #include "sys/curl_library.h"
@@ -39,8 +38,7 @@ struct exchange {
     struct exchange *next;
     unsigned from, to;
     uint64_t server; /* struct place.serial */
-    struct tsm_buf head, body;
-    size_t method, uri, version, headers; /* where they begin in the head */
+    struct tsm_buf request;
     struct tsm_buf answer_head, answer_body;
     bool answered, broken; /* by the server */
     bool client_gone;      /* does not wait any more */
@@ -48,8 +46,8 @@ struct exchange {
 
 static struct {
     struct place {
-        struct MHD_Daemon *daemon; /* NULL: nobody listens */
-        uint64_t serial;           /* of the one that listens */
+        struct tsm_loop *loop; /* NULL: nobody listens */
+        uint64_t serial;       /* of the one that listens */
     } places[SIM_PLACES + 1];
     uint64_t serial;
     struct exchange *exchanges; /* all of this run */
@@ -67,8 +65,7 @@ void sim_http_end(void)
 {
     for (struct exchange *x; (x = http.exchanges);) {
         http.exchanges = x->next;
-        tsm_buf_release(&x->head);
-        tsm_buf_release(&x->body);
+        tsm_buf_release(&x->request);
         tsm_buf_release(&x->answer_head);
         tsm_buf_release(&x->answer_body);
         tsm_free(x);
@@ -80,37 +77,12 @@ void sim_http_hang_up(unsigned place)
     http.places[place] = (struct place){0};
 }
 
-/* ---- the server: libmicrohttpd --------------------------------------------------------------- */
+/* ---- the server: its event loop -------------------------------------------------------------- */
 
-struct MHD_Daemon {
-    struct tsm_loop loop;
+struct tsm_loop {
+    struct tsm_listener *listener;
     struct sim_process *process;
     unsigned place, connections;
-};
-
-struct MHD_Connection {
-    struct MHD_Daemon *daemon;
-    struct exchange *exchange;
-    void *context, *request;
-    bool suspended;
-    struct MHD_Response *response;
-    unsigned status;
-    struct tsm_watch *watch; /* wants to know when the client goes; */
-    bool telling;            /* and is told now */
-    struct sockaddr_in address;
-    union MHD_ConnectionInfo info;
-};
-
-struct MHD_Response {
-    struct tsm_buf head;
-    const void *bytes;
-    size_t size;
-    MHD_ContentReaderCallback read;
-    void *ctx;
-};
-
-struct tsm_watch {
-    void (*gone)(struct tsm_request *r);
 };
 
 int __wrap_tsm_listen_tcp(const char *address, struct tsm_sockets *s, struct tsm_err *err);
@@ -127,353 +99,147 @@ unsigned __wrap_tsm_cpu_count(void)
     return CPUS;
 }
 
-struct tsm_watch *__wrap_tsm_watch_new(void (*gone)(struct tsm_request *r));
-struct tsm_watch *__wrap_tsm_watch_new(void (*gone)(struct tsm_request *r))
+int __wrap_tsm_loops_start(struct tsm_listener *l, unsigned n, struct tsm_err *err);
+int __wrap_tsm_loops_start(struct tsm_listener *l, unsigned n, struct tsm_err *err)
 {
-    struct tsm_watch *w = tsm_alloc(sizeof *w);
-    w->gone = gone;
-    return w;
-}
-
-void __wrap_tsm_watch_free(struct tsm_watch *w);
-void __wrap_tsm_watch_free(struct tsm_watch *w)
-{
-    tsm_free(w);
-}
-
-void __wrap_tsm_watch_add(struct tsm_watch *w, int fd, struct tsm_request *r);
-void __wrap_tsm_watch_add(struct tsm_watch *w, int fd, struct tsm_request *r)
-{
-    (void)fd;
-    r->connection->watch = w;
-}
-
-void __wrap_tsm_watch_remove(struct tsm_watch *w, struct tsm_request *r);
-void __wrap_tsm_watch_remove(struct tsm_watch *w, struct tsm_request *r)
-{
-    (void)w;
-    while (r->connection->telling)
-        sim_wait(r->connection, INT64_MAX);
-    r->connection->watch = NULL;
-}
-
-int __wrap_tsm_loops_start(struct tsm_listener *l, unsigned n, tsm_loop_daemon *start, void *ctx,
-                           struct tsm_err *err);
-int __wrap_tsm_loops_start(struct tsm_listener *l, unsigned n, tsm_loop_daemon *start, void *ctx,
-                           struct tsm_err *err)
-{
-    struct MHD_Daemon *d = tsm_calloc(1, sizeof *d);
-    (void)n, (void)start, (void)ctx, (void)err;
-    d->loop.listener = l;
-    d->loop.daemon = d;
-    d->loop.hangups.epoll = -1;
-    l->loops = &d->loop;
-    d->process = sim_process_here();
-    d->place = (unsigned)(l->sockets.fd[0] - NO_DESCRIPTOR);
-    http.places[d->place] = (struct place){d, ++http.serial};
+    struct tsm_loop *loop = l->loops = tsm_calloc(1, sizeof *loop);
+    (void)n, (void)err;
+    loop->listener = l;
+    loop->process = sim_process_here();
+    loop->place = (unsigned)(l->sockets.fd[0] - NO_DESCRIPTOR);
+    http.places[loop->place] = (struct place){loop, ++http.serial};
     return TSM_OK;
 }
 
 void __wrap_tsm_loops_retire(struct tsm_listener *l);
 void __wrap_tsm_loops_retire(struct tsm_listener *l)
 {
-    const struct MHD_Daemon *d = l->loops->daemon;
-    atomic_store(&l->retired, true);
-    if (http.places[d->place].daemon == d)
-        http.places[d->place].daemon = NULL; /* the connections stay */
-}
-
-bool __wrap_tsm_loops_have_ended(struct tsm_listener *l);
-bool __wrap_tsm_loops_have_ended(struct tsm_listener *l)
-{
-    return atomic_load(&l->retired) && !l->loops->daemon->connections;
+    if (http.places[l->loops->place].loop == l->loops)
+        http.places[l->loops->place].loop = NULL; /* the connections stay */
 }
 
 void __wrap_tsm_loops_stop(struct tsm_listener *l);
 void __wrap_tsm_loops_stop(struct tsm_listener *l)
 {
-    struct MHD_Daemon *d = l->loops->daemon;
     __wrap_tsm_loops_retire(l);
-    while (d->connections)
-        sim_wait(d, INT64_MAX);
-    tsm_free(d);
+    while (l->loops->connections)
+        sim_wait(l->loops, INT64_MAX);
+    tsm_free(l->loops);
 }
 
-const union MHD_ConnectionInfo *
-__wrap_MHD_get_connection_info(struct MHD_Connection *c, enum MHD_ConnectionInfoType type, ...);
-const union MHD_ConnectionInfo *
-__wrap_MHD_get_connection_info(struct MHD_Connection *c, enum MHD_ConnectionInfoType type, ...)
-{
-    switch (type) {
-    case MHD_CONNECTION_INFO_CLIENT_ADDRESS:
-        c->info.client_addr = (struct sockaddr *)&c->address;
-        return &c->info;
-    case MHD_CONNECTION_INFO_CONNECTION_FD:
-        c->info.connect_fd = -1;
-        return &c->info;
-    case MHD_CONNECTION_INFO_SOCKET_CONTEXT:
-        c->info.socket_context = c->context;
-        return &c->info;
-    case MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE:
-        c->info.header_size = c->exchange->head.len;
-        return &c->info;
-    default:
-        return NULL;
-    }
-}
+/* ---- the server: a connection's socket ------------------------------------------------------- */
 
-enum MHD_Result __wrap_MHD_set_connection_option(struct MHD_Connection *c,
-                                                 enum MHD_CONNECTION_OPTION option, ...);
-enum MHD_Result __wrap_MHD_set_connection_option(struct MHD_Connection *c,
-                                                 enum MHD_CONNECTION_OPTION option, ...)
-{
-    (void)c, (void)option;
-    return MHD_YES;
-}
-
-void __wrap_MHD_suspend_connection(struct MHD_Connection *c);
-void __wrap_MHD_suspend_connection(struct MHD_Connection *c)
-{
-    c->suspended = true;
-}
-
-void __wrap_tsm_loop_resume(struct tsm_loop *loop, struct MHD_Connection *c);
-void __wrap_tsm_loop_resume(struct tsm_loop *loop, struct MHD_Connection *c)
-{
-    (void)loop;
-    c->suspended = false;
-    sim_wake(c);
-}
-
-/* Headers stand in the head as libmicrohttpd has them: NAME 0 blank VALUE 0 newline. */
-int __wrap_MHD_get_connection_values_n(struct MHD_Connection *c, enum MHD_ValueKind kind,
-                                       MHD_KeyValueIteratorN take, void *ctx);
-int __wrap_MHD_get_connection_values_n(struct MHD_Connection *c, enum MHD_ValueKind kind,
-                                       MHD_KeyValueIteratorN take, void *ctx)
-{
-    const struct exchange *x = c->exchange;
-    const char *p = (char *)x->head.data + x->headers, *end = (char *)x->head.data + x->head.len;
-    int n = 0;
-    for (; p + 2 < end; n++) {
-        const char *value = p + strlen(p) + 2;
-        if (take && take(ctx, kind, p, strlen(p), value, strlen(value)) == MHD_NO)
-            break;
-        p = value + strlen(value) + 2;
-    }
-    return n;
-}
-
-int __wrap_MHD_get_connection_values(struct MHD_Connection *c, enum MHD_ValueKind kind,
-                                     MHD_KeyValueIterator take, void *ctx);
-int __wrap_MHD_get_connection_values(struct MHD_Connection *c, enum MHD_ValueKind kind,
-                                     MHD_KeyValueIterator take, void *ctx)
-{
-    (void)take, (void)ctx; /* they are only counted */
-    return __wrap_MHD_get_connection_values_n(c, kind, NULL, NULL);
-}
-
-/* Without it the server does not look at the head before it is parsed. */
-enum MHD_Result __wrap_MHD_set_connection_value(struct MHD_Connection *c, enum MHD_ValueKind kind,
-                                                const char *key, const char *value);
-enum MHD_Result __wrap_MHD_set_connection_value(struct MHD_Connection *c, enum MHD_ValueKind kind,
-                                                const char *key, const char *value)
-{
-    (void)c, (void)kind, (void)key, (void)value;
-    return MHD_NO;
-}
-
-struct lookup {
-    const char *name, *value;
+struct line {
+    struct tsm_wakeups queue; /* only its address is used, to find the line of a connection */
+    struct exchange *exchange;
+    size_t read;     /* bytes of the request */
+    llhttp_t answer; /* decodes the answer for the client */
+    bool resumed;
 };
 
-static enum MHD_Result look_up(void *ctx, enum MHD_ValueKind kind, const char *key, size_t key_size,
-                               const char *value, size_t size)
+static struct line *line_of(struct tsm_transport *t)
 {
-    struct lookup *l = ctx;
-    (void)kind, (void)key_size, (void)size;
-    if (strcasecmp(key, l->name) != 0)
-        return MHD_YES;
-    l->value = value;
-    return MHD_NO;
+    const struct tsm_connection *c = (void *)((char *)t -
+                                              offsetof(struct tsm_connection, transport));
+    return (struct line *)c->wakeup.queue;
 }
 
-const char *__wrap_MHD_lookup_connection_value(struct MHD_Connection *c, enum MHD_ValueKind kind,
-                                               const char *key);
-const char *__wrap_MHD_lookup_connection_value(struct MHD_Connection *c, enum MHD_ValueKind kind,
-                                               const char *key)
+void __wrap_tsm_wakeups_add(struct tsm_wakeup *w);
+void __wrap_tsm_wakeups_add(struct tsm_wakeup *w)
 {
-    struct lookup l = {key, NULL};
-    __wrap_MHD_get_connection_values_n(c, kind, look_up, &l);
-    return l.value;
+    ((struct line *)w->queue)->resumed = true;
+    sim_wake(w->queue);
 }
 
-struct MHD_Response *__wrap_MHD_create_response_from_buffer(size_t size, void *bytes,
-                                                            enum MHD_ResponseMemoryMode mode);
-struct MHD_Response *__wrap_MHD_create_response_from_buffer(size_t size, void *bytes,
-                                                            enum MHD_ResponseMemoryMode mode)
+ssize_t __wrap_tsm_transport_read(struct tsm_transport *t, void *p, size_t n);
+ssize_t __wrap_tsm_transport_read(struct tsm_transport *t, void *p, size_t n)
 {
-    struct MHD_Response *r = tsm_calloc(1, sizeof *r);
-    (void)mode;
-    r->bytes = bytes;
-    r->size = size;
-    return r;
+    struct line *line = line_of(t);
+    const struct tsm_buf *request = &line->exchange->request;
+    n = n < request->len - line->read ? n : request->len - line->read;
+    memcpy(p, request->data + line->read, n);
+    line->read += n;
+    return (ssize_t)n;
 }
 
-struct MHD_Response *__wrap_MHD_create_response_from_callback(uint64_t size, size_t block,
-                                                              MHD_ContentReaderCallback read,
-                                                              void *ctx,
-                                                              MHD_ContentReaderFreeCallback done);
-struct MHD_Response *__wrap_MHD_create_response_from_callback(uint64_t size, size_t block,
-                                                              MHD_ContentReaderCallback read,
-                                                              void *ctx,
-                                                              MHD_ContentReaderFreeCallback done)
+static int on_answer_body(llhttp_t *answer, const char *p, size_t n)
 {
-    struct MHD_Response *r = tsm_calloc(1, sizeof *r);
-    (void)size, (void)block, (void)done;
-    r->read = read;
-    r->ctx = ctx;
-    return r;
+    tsm_buf_add(&((struct exchange *)answer->data)->answer_body, p, n);
+    return HPE_OK;
 }
 
-enum MHD_Result __wrap_MHD_add_response_header(struct MHD_Response *r, const char *name,
-                                               const char *value);
-enum MHD_Result __wrap_MHD_add_response_header(struct MHD_Response *r, const char *name,
-                                               const char *value)
+static int on_answer_complete(llhttp_t *answer)
 {
-    tsm_buf_printf(&r->head, "%s: %s\r\n", name, value);
-    return MHD_YES;
+    ((struct exchange *)answer->data)->answered = true;
+    return HPE_OK;
 }
 
-enum MHD_Result __wrap_MHD_queue_response(struct MHD_Connection *c, unsigned status,
-                                          struct MHD_Response *r);
-enum MHD_Result __wrap_MHD_queue_response(struct MHD_Connection *c, unsigned status,
-                                          struct MHD_Response *r)
+/* The first write has the whole head. */
+ssize_t __wrap_tsm_transport_write(struct tsm_transport *t, const void *p, size_t n);
+ssize_t __wrap_tsm_transport_write(struct tsm_transport *t, const void *p, size_t n)
 {
-    c->status = status;
-    c->response = r;
-    return MHD_YES;
+    struct line *line = line_of(t);
+    struct exchange *x = line->exchange;
+    if (x->client_gone)
+        return 0;
+    sim_enter_world();
+    if (!x->answer_head.len)
+        tsm_buf_add(&x->answer_head, p,
+                    (size_t)((char *)memmem(p, n, "\r\n\r\n", 4) + 2 - (char *)p));
+    if (llhttp_execute(&line->answer, p, n) != HPE_OK)
+        abort();
+    sim_leave_world();
+    if (x->answered)
+        sim_wake(x);
+    return (ssize_t)n;
 }
 
-void __wrap_MHD_destroy_response(struct MHD_Response *r);
-void __wrap_MHD_destroy_response(struct MHD_Response *r)
+bool __wrap_tsm_transport_finish(struct tsm_transport *t);
+bool __wrap_tsm_transport_finish(struct tsm_transport *t)
 {
-    (void)r; /* the connection has it */
+    (void)t;
+    return true;
 }
 
-/* ---- the server: a connection ---------------------------------------------------------------- */
-
-static void tell_watch(void *arg)
+void __wrap_tsm_transport_close(struct tsm_transport *t);
+void __wrap_tsm_transport_close(struct tsm_transport *t)
 {
-    struct MHD_Connection *c = arg;
-    c->watch->gone(c->request);
-    c->telling = false;
-    sim_wake(c);
+    struct exchange *x = line_of(t)->exchange;
+    x->broken = !x->answered;
+    sim_wake(x);
 }
 
-static void wait_while_suspended(struct MHD_Connection *c)
-{
-    while (c->suspended) {
-        sim_wait(c, LOOK_MS * MSEC);
-        if (c->exchange->client_gone && c->watch && !c->telling) {
-            c->telling = true;
-            sim_spawn(sim_process_here(), tell_watch, c);
-            while (c->telling)
-                sim_wait(c, INT64_MAX);
-            c->watch = NULL;
-        }
-    }
-}
-
-/* One call of the handler with a piece of the body. False: the connection is closed. */
-static bool hand_over(struct MHD_Connection *c, const char *piece, size_t n)
-{
-    const struct exchange *x = c->exchange;
-    const char *head = (const char *)x->head.data;
-    enum MHD_Result rc = tsm_on_request(&c->daemon->loop, c, head + x->uri, head + x->method,
-                                        head + x->version, piece, &n, &c->request);
-    wait_while_suspended(c);
-    return rc == MHD_YES;
-}
-
-static bool serve_request(struct MHD_Connection *c)
-{
-    const struct tsm_buf *body = &c->exchange->body;
-    bool begun = false, open = true;
-    while (open && !c->response && !begun) { /* once more after a login that took long */
-        open = hand_over(c, NULL, 0);
-        const struct tsm_request *r = c->request;
-        begun = open && !c->response && atomic_load(&r->phase) != TSM_PHASE_HEAD;
-    }
-    for (size_t at = 0; at < body->len && open && !c->response; at += PIECE)
-        open = hand_over(c, (const char *)body->data + at,
-                         body->len - at < PIECE ? body->len - at : PIECE);
-    while (open && !c->response)
-        open = hand_over(c, NULL, 0);
-    return open;
-}
-
-/* False: the answer ended too early. */
-static bool send_body(struct MHD_Connection *c)
-{
-    struct MHD_Response *r = c->response;
-    char piece[4096];
-    struct tsm_buf *out = &c->exchange->answer_body;
-    if (!r->read) {
-        sim_enter_world();
-        tsm_buf_add(out, r->bytes, r->size);
-        sim_leave_world();
-        return true;
-    }
-    for (;;) {
-        ssize_t n = c->exchange->client_gone ? MHD_CONTENT_READER_END_WITH_ERROR
-                                             : r->read(r->ctx, out->len, piece, sizeof piece);
-        wait_while_suspended(c);
-        if (n < 0)
-            return n == MHD_CONTENT_READER_END_OF_STREAM;
-        sim_enter_world();
-        tsm_buf_add(out, piece, (size_t)n);
-        sim_leave_world();
-    }
-}
-
+/* The socket never blocks, so a connection that has not ended is suspended. */
 static void serve_connection(void *arg)
 {
+    static const llhttp_settings_t callbacks = {.on_body = on_answer_body,
+                                                .on_message_complete = on_answer_complete};
     struct exchange *x = arg;
     int64_t wait = sim_network_wait();
     if (wait)
         sim_sleep(wait);
-    struct MHD_Daemon *d = http.places[x->to].daemon;
-    if (!d || http.places[x->to].serial != x->server) {
+    struct tsm_loop *loop = http.places[x->to].loop;
+    if (!loop || http.places[x->to].serial != x->server) {
         x->broken = true;
         sim_wake(x);
         return;
     }
-    struct MHD_Connection c = {.daemon = d, .exchange = x};
-    c.address = (struct sockaddr_in){.sin_family = AF_INET,
-                                     .sin_addr.s_addr = htonl(0x0a000000u + x->from)};
-    d->connections++;
-    tsm_on_connection(&d->loop, &c, &c.context, MHD_CONNECTION_NOTIFY_STARTED);
-    char *uri = tsm_strdup((char *)x->head.data + x->uri); /* the handler changes it */
-    c.request = tsm_on_uri(&d->loop, uri, &c);
-    bool complete = serve_request(&c) && send_body(&c);
-    if (c.response) {
-        sim_enter_world();
-        tsm_buf_printf(&x->answer_head, "HTTP/1.1 %u x\r\n", c.status);
-        tsm_buf_str(&x->answer_head, tsm_buf_view(&c.response->head));
-        sim_leave_world();
-        tsm_buf_release(&c.response->head);
-        tsm_free(c.response);
-    }
-    x->broken = !complete;
-    x->answered = true;
-    sim_wake(x);
-    tsm_on_completed(&d->loop, &c, &c.request,
-                     complete && !x->client_gone ? MHD_REQUEST_TERMINATED_COMPLETED_OK
-                                                 : MHD_REQUEST_TERMINATED_WITH_ERROR);
-    tsm_on_connection(&d->loop, &c, &c.context, MHD_CONNECTION_NOTIFY_CLOSED);
-    tsm_free(uri);
-    d->connections--;
-    sim_wake(d);
+    struct line line = {.exchange = x};
+    llhttp_init(&line.answer, HTTP_RESPONSE, &callbacks);
+    line.answer.data = x;
+    union tsm_http_peer peer = {
+        .four = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(0x0a000000u + x->from)}};
+    loop->connections++;
+    struct tsm_connection *c = tsm_connection_new(loop->listener, &line.queue, -1, &peer);
+    for (; tsm_connection_run(c); line.resumed = false)
+        while (!line.resumed) {
+            sim_wait(&line.queue, LOOK_MS * MSEC);
+            if (x->client_gone)
+                tsm_connection_hang_up(c);
+        }
+    tsm_connection_free(c);
+    loop->connections--;
+    sim_wake(loop);
 }
 
 /* ---- the client: libcurl --------------------------------------------------------------------- */
@@ -577,50 +343,30 @@ static CURLcode easy_getinfo(CURL *h, CURLINFO info, ...)
     return CURLE_OK;
 }
 
-/* A header as libmicrohttpd has it; one without a value is left out. */
-static void add_header(struct tsm_buf *head, const char *name, size_t n, const char *value)
-{
-    if (!*value)
-        return;
-    tsm_buf_add(head, name, n);
-    tsm_buf_add(head, "\0 ", 2);
-    tsm_buf_puts(head, value);
-    tsm_buf_add(head, "\0\n", 2);
-}
-
 static struct exchange *send_request(const struct transfer *t, unsigned from, unsigned to)
 {
     struct exchange *x = tsm_calloc(1, sizeof *x);
     const char *host = strstr(t->url, "://") + 3, *path = strchr(host, '/');
-    char length[32];
     bool typed = false;
     x->next = http.exchanges;
     http.exchanges = x;
     x->from = from;
     x->to = to;
     x->server = http.places[to].serial;
-    tsm_buf_puts(&x->head, t->post ? "POST" : "GET");
-    tsm_buf_add(&x->head, "", 1);
-    x->uri = x->head.len;
-    tsm_buf_puts(&x->head, path ? path : "/");
-    tsm_buf_add(&x->head, "", 1);
-    x->version = x->head.len;
-    tsm_buf_add(&x->head, "HTTP/1.1\0\n", 10);
-    x->headers = x->head.len;
-    add_header(&x->head, "Host", 4, "m");
+    tsm_buf_printf(&x->request, "%s %s HTTP/1.1\r\nHost: m\r\n", t->post ? "POST" : "GET",
+                   path ? path : "/");
     for (const struct curl_slist *l = t->headers; l; l = l->next) {
-        size_t n = strcspn(l->data, ":");
+        const char *value = l->data + strcspn(l->data, ":") + 1;
         typed |= strncasecmp(l->data, "Content-Type:", 13) == 0;
-        add_header(&x->head, l->data, n, l->data + n + 1 + strspn(l->data + n + 1, " "));
+        if (value[strspn(value, " ")]) /* libcurl leaves out a header without a value */
+            tsm_buf_printf(&x->request, "%s\r\n", l->data);
     }
-    if (t->post) {
-        snprintf(length, sizeof length, "%zu", t->body.n);
-        add_header(&x->head, "Content-Length", 14, length);
-        if (!typed)
-            add_header(&x->head, "Content-Type", 12, "application/x-www-form-urlencoded");
-        tsm_buf_str(&x->body, t->body);
-    }
-    tsm_buf_add(&x->head, "\r\n", 2);
+    if (t->post)
+        tsm_buf_printf(&x->request, "Content-Length: %zu\r\n%s", t->body.n,
+                       typed ? "" : "Content-Type: application/x-www-form-urlencoded\r\n");
+    tsm_buf_puts(&x->request, "\r\n");
+    if (t->post)
+        tsm_buf_str(&x->request, t->body);
     return x;
 }
 
@@ -742,16 +488,16 @@ static CURLcode run_transfer(struct transfer *t)
     t->began = sim_now();
     t->sent = t->received = 0;
     CURLcode rc = take_connection(t, from);
-    if (rc == CURLE_OK && http.places[to].daemon)
+    if (rc == CURLE_OK && http.places[to].loop)
         rc = carry(t, from, to, t->body.n, &t->sent);
     if (rc != CURLE_OK)
         return rc;
-    if (!http.places[to].daemon)
+    if (!http.places[to].loop)
         return CURLE_COULDNT_CONNECT;
     sim_enter_world();
     struct exchange *x = send_request(t, from, to);
     sim_leave_world();
-    sim_spawn(http.places[to].daemon->process, serve_connection, x);
+    sim_spawn(http.places[to].loop->process, serve_connection, x);
     rc = wait_for_answer(t, x);
     if (rc == CURLE_OK)
         rc = check_connection(t, from);

@@ -1,6 +1,6 @@
 /*
  * tests/world/http.h: HTTP between simulated processes, in the place of libcurl's transfers and of
- * libmicrohttpd. Everything above them is the program's own: its client, its server, its API.
+ * the server's sockets. Everything above them is the program's own: client, server and API.
  *
  * The process at place N (network.h) is http://mN:8086. A thread that belongs to no process reaches
  * all of them.
