@@ -17,14 +17,16 @@ sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
 sys.dont_write_bytecode = True
 
 import influxd  # noqa: E402
+from devices import certificate, client_of, connect, listening, post  # noqa: E402
 from peers import Victoria, settle_influxd  # noqa: E402
 from raftd import Raftd  # noqa: E402
 from results import BENCH, DEVICES, ROWS, WORK, Results, fresh, megabytes, ratio, say, seconds  # noqa: E402
-from measure import Failed, cpu_of, peak_memory_of, run, settle  # noqa: E402
+from measure import Failed, cpu_of, exact_cpu_of, peak_memory_of, run, settle  # noqa: E402
 
 REPEAT = int(os.environ.get("REPEAT", 5))
 INFLUX_REPEAT = int(os.environ.get("INFLUX_REPEAT", 3))
 SHARDS = 1000
+SMALL_WRITES = 1000
 
 RANGE = "time >= '2020-01-01T00:00:00Z' AND time < '2020-01-01T00:10:00Z'"
 # name, InfluxQL, goal: influxd's time / ours
@@ -108,6 +110,43 @@ def measure_ingest(results, path, directories):
         results.goal("HTTP ingest: our p99.9 latency no worse than %s's" % name,
                      "%.1f / %.1f ms" % (ours["writes"]["p999"], peer["writes"]["p999"]),
                      ours["writes"]["p999"] <= peer["writes"]["p999"])
+
+
+def small_writes(server, request):
+    """CPU seconds of the server for one HTTPS write. The client connects again if it has to."""
+    tls, before = client_of(), exact_cpu_of(server.process.pid)
+    s = connect(server.port, tls)
+    for _ in range(SMALL_WRITES):
+        s.sendall(request)
+        head = s.recv(4096)
+        if b" 204 " not in head:
+            raise Failed(f"a small write: {head!r}")
+        if b"Connection: close" in head:
+            s.close()
+            s = connect(server.port, tls)
+    s.close()
+    return (exact_cpu_of(server.process.pid) - before) / SMALL_WRITES
+
+
+def measure_small_writes(results):
+    pem, key = certificate(WORK)
+    https = f'https-enabled = true\nhttps-certificate = "{pem}"\nhttps-private-key = "{key}"'
+    requests = {
+        "with Content-Length": post("/write?db=bench", "m v=1"),
+        "in chunks": b"POST /write?db=bench HTTP/1.1\r\nHost: x\r\n"
+                     b"Transfer-Encoding: chunked\r\n\r\n5\r\nm v=1\r\n0\r\n\r\n"}
+    servers = (Raftd(fresh("tsmkit-https"), "-q", "--tls-certificate", pem, "--tls-key", key),
+               influxd.Influxd(fresh("influxd-https"), http=https))
+    with listening(servers[0]), listening(servers[1]):
+        for server in servers:
+            with connect(server.port, client_of()) as s:
+                s.sendall(post("/query?q=CREATE+DATABASE+bench"))
+                s.recv(4096)
+        results.table("Server CPU for a small HTTPS write", ["", "tsmkit", "influxd", "ratio"])
+        for name, request in requests.items():
+            a, b = (small_writes(server, request) for server in servers)
+            results.figures["HTTPS write " + name] = {"tsmkit": a, "influxd": b}
+            results.row(name, [f"{a * 1e3:.2f} ms", f"{b * 1e3:.2f} ms", ratio(b, a)])
 
 
 # ---- queries ------------------------------------------------------------------------------------
@@ -256,6 +295,7 @@ def main():
             measure_queries(results, ours, theirs, wrong)
             measure_stream(results, ours, theirs)
             measure_mixed(results, ours, theirs, fresh_path)
+        measure_small_writes(results)
         measure_start(results)
     finally:
         if not os.environ.get("KEEP"):

@@ -61,12 +61,14 @@ def servers(work, tls):
 
 
 def main():
+    client = client_of()
+    client.set_ecdh_curve("X25519")  # as Go's clients choose, whatever this system prefers
     print("\n| memory, MB | no connection | connected | after a write on each |")
     print("|---|---:|---:|---:|")
     for tls in False, True:
         with tempfile.TemporaryDirectory() as work:
             for name, server in servers(work, tls):
-                cells = [measure(server, client_of() if tls else None, *how) for how in COLUMNS]
+                cells = [measure(server, client if tls else None, *how) for how in COLUMNS]
                 print(f"| {name}{', TLS' * tls} | {' | '.join(cells)} |", flush=True)
 
 
