@@ -45,6 +45,8 @@ static struct {
     int64_t sync, flush_interval, patience;
     struct tsm_reserve reserve;
     bool dry_run, ignore_limits;
+    char **argv;
+    int operands; /* the index of the first in argv */
 } opt = {
     .common = {.data = "./tsm-data", .timeout = TSM_TIMEOUT_DEFAULT},
     .wal = "auto",
@@ -606,7 +608,7 @@ static int load_and_sync(struct destination *d, const struct tsm_load_options *l
     clear_progress(load->ctx);
     int status = tsm_exit_status(rc, &err);
     if (rc != TSM_OK)
-        tsm_complain(&program, "%s", err.msg);
+        tsm_csv_complain(&program, opt.argv, opt.operands, err.msg);
     if (rc == TSM_EPARSE)
         status = TSM_EXIT_FAILED;
     struct tsm_err late;
@@ -672,6 +674,8 @@ int main(int argc, char **argv)
     tsm_program_start();
     opt.common.memory = tsm_tool_memory();
     int first = tsm_options_parse(&program, argc, argv);
+    opt.argv = argv;
+    opt.operands = first;
     struct run run = {0};
     struct tsm_load_options load;
     struct tsm_load_result result = {0};

@@ -458,7 +458,7 @@ int main(int argc, char **argv)
     int rc = run_query(&r, files, shell ? NULL : &text, &err);
     tsm_new_data_tell(&program);
     if (rc != TSM_OK)
-        tsm_complain(&program, "%s", err.msg);
+        tsm_csv_complain(&program, argv, first, err.msg);
     int status = status_of(&r, rc, &err);
     rc = tsm_output_close(&r.out, &err);
     if (rc != TSM_OK && status != TSM_EXIT_FAILED) {

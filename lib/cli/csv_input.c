@@ -8,8 +8,11 @@
 
 #include "base/num.h"
 #include "base/time.h"
+#include "base/url.h"
+#include "base/utf8.h"
 #include "format/recode.h"
 #include "influxql/ast.h"
+#include "table/choice.h"
 #include "base/banned.h"
 
 /* ---- options --------------------------------------------------------------------------------- */
@@ -185,6 +188,52 @@ void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_argumen
     for (unsigned order = 1; a->date_order && order <= TSM_CSV_YMD; order *= 2)
         if (strcmp(a->date_order, tsm_csv_order_name(order)) == 0)
             o->times.order = order;
+}
+
+/* ---- messages -------------------------------------------------------------------------------- */
+
+static void add_command(struct tsm_buf *out, char *const *argv, int operands,
+                        struct tsm_str options)
+{
+    const int place = operands - (strcmp(argv[operands - 1], "--") == 0);
+    struct tsm_buf url = {0};
+    for (int i = 0; i == place || argv[i]; i++) {
+        struct tsm_str argument = tsm_str_of(argv[i]);
+        if (i == place)
+            tsm_buf_str(out, options);
+        if (!argv[i])
+            break;
+        if (i < place && strstr(argv[i], "://")) {
+            tsm_buf_reset(&url);
+            tsm_url_redact(&url, argument);
+            argument = tsm_buf_view(&url);
+        }
+        tsm_csv_add_argument(out, argument);
+    }
+    tsm_buf_release(&url);
+}
+
+void tsm_csv_complain(const struct tsm_program *p, char *const *argv, int operands,
+                      const char *message)
+{
+    struct tsm_str rest = tsm_str_of(message), text, options;
+    struct tsm_buf lines = {0}, quoted = {0};
+    text = tsm_csv_take_cause(&rest);
+    tsm_complain(p, "%.*s", (int)text.n, text.p);
+    while (tsm_csv_take_choice(&rest, &text, &options)) {
+        tsm_buf_puts(&lines, options.n ? "  if " : "  ");
+        tsm_utf8_line(&lines, text);
+        if (options.n) {
+            tsm_buf_reset(&quoted);
+            tsm_utf8_line(&quoted, options);
+            tsm_buf_puts(&lines, ":\n   ");
+            add_command(&lines, argv, operands, tsm_buf_view(&quoted));
+        }
+        tsm_buf_byte(&lines, '\n');
+    }
+    fputs(tsm_buf_cstr(&lines), stderr);
+    tsm_buf_release(&lines);
+    tsm_buf_release(&quoted);
 }
 
 /* ---- the names that exist -------------------------------------------------------------------- */

@@ -113,6 +113,11 @@ struct tsm_csv_arguments {
 void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_arguments *a,
                              struct tsm_load_options *load);
 
+/* Prints a message of the readers of tables, with its choices (table/choice.h) as whole commands.
+ * `argv` is as tsm_options_parse() has left it, and `operands` is its result. */
+void tsm_csv_complain(const struct tsm_program *p, char *const *argv, int operands,
+                      const char *message);
+
 /* Queries the field names and types of a measurement (of all, if it is empty), and with `tags` its
  * tag keys, and adds them to `known`. Returns TSM_ENOTFOUND for a missing database or policy. */
 int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, bool tags,

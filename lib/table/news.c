@@ -30,31 +30,6 @@ void tsm_csv_tell(struct tsm_csv *csv, enum tsm_csv_news news, uint64_t line, co
 
 /* ---- options to paste ------------------------------------------------------------------------ */
 
-static void add_argument(struct tsm_buf *out, struct tsm_str value)
-{
-    static const char safe[] = "%+,-./:=@_";
-    bool plain = value.n > 0;
-    for (size_t i = 0; i < value.n; i++) {
-        char c = value.p[i];
-        plain &= ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') ||
-                 memchr(safe, c, sizeof safe - 1);
-    }
-    tsm_buf_puts(out, plain ? " " : " '");
-    for (size_t i = 0; i < value.n; i++) {
-        if (value.p[i] == '\'')
-            tsm_buf_puts(out, "'\\''");
-        else
-            tsm_buf_byte(out, (uint8_t)value.p[i]);
-    }
-    tsm_buf_puts(out, plain ? "" : "'");
-}
-
-void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str value)
-{
-    tsm_buf_printf(out, " --%s", name);
-    add_argument(out, value);
-}
-
 void tsm_csv_add_retagging(const struct tsm_csv *csv, struct tsm_str measurement,
                            struct tsm_str field, struct tsm_buf *out)
 {
@@ -63,8 +38,8 @@ void tsm_csv_add_retagging(const struct tsm_csv *csv, struct tsm_str measurement
     tsm_buf_puts(out, "tsm-edit");
     tsm_buf_str(out, tsm_buf_view(&csv->context.known->location));
     tsm_buf_puts(out, dash ? " -- field-to-tag" : " field-to-tag");
-    add_argument(out, measurement.n ? measurement : TSM_STR("MEASUREMENT"));
-    add_argument(out, field);
+    tsm_csv_add_argument(out, measurement.n ? measurement : TSM_STR("MEASUREMENT"));
+    tsm_csv_add_argument(out, field);
 }
 
 static void add_word(struct tsm_buf *out, const char *name, const char *value)

@@ -8,6 +8,7 @@
 #include <pthread.h>
 
 #include "format/recode.h"
+#include "table/choice.h"
 #include "table/reader.h"
 #include "table/series/repeats.h"
 #include "table/time/hour.h"
@@ -334,8 +335,6 @@ void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part);
 
 /* ---- news.c ---- */
 
-/* Appends " --name value", quoted for a shell. */
-void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str value);
 /* Appends a name to the list of an option. */
 void tsm_csv_add_name(struct tsm_buf *list, struct tsm_str name);
 /* Appends " --option LIST", with one more item NAME:VALUE than the user has given. */
