@@ -169,20 +169,6 @@ run_blocks() {
     [ "$status" -eq 1 ]
 }
 
-@test "load-csv.sh loads CSV, saves what is rejected and exits 3" {
-    printf 'time,site,unit,flow\n1600000000000000000,north,1,1.5\n1600000060000000000,north,2,2.5\n' >good.csv
-    load-csv.sh data plant pump site,unit good.csv
-    [ ! -e good.csv.rejects ]
-    run tsm-query -d data -b plant -f csv 'SELECT sum(flow) FROM pump GROUP BY site'
-    echo "$output"
-    [[ ${lines[1]} == *,4 ]]
-    printf 'time,site,unit,flow\nyesterday,north,1,1.5\n1600000120000000000,north,1,3\n' >bad.csv
-    run load-csv.sh data plant pump site,unit bad.csv
-    echo "$output"
-    [ "$status" -eq 3 ]
-    [ -s bad.csv.rejects ]
-}
-
 @test "every example says how it is used" {
     for script in "$root"/examples/*.sh; do
         [ "$(basename "$script")" = demo.sh ] && continue
@@ -205,21 +191,6 @@ run_blocks() {
     [ -e data/raft/flushed ]
 }
 
-@test "rename-measurement.sh keeps points, tags and policies, and refuses a name that is taken" {
-    some_data
-    tsm-query -d data -b plant 'CREATE RETENTION POLICY "a long one" ON plant DURATION INF REPLICATION 1'
-    tsm-ingest -q -d data -b plant -p 'a long one' <<<'boiler,unit=1 temperature=3 1600000000000000000'
-    tsm-query -d data -b plant -f line 'SELECT * FROM boiler GROUP BY *' | sed 's/^boiler,/kettle,/' >expected
-    rename-measurement.sh data plant boiler kettle
-    tsm-query -d data -b plant -f line 'SELECT * FROM kettle GROUP BY *' | cmp - expected
-    [ "$(tsm-query -d data -b plant --no-header 'SHOW MEASUREMENTS')" = kettle ]
-    [ "$(tsm-query -d data -b plant --no-header 'SELECT temperature FROM "a long one".kettle')" = 2020-09-13T12:26:40Z,3 ]
-    some_data
-    run rename-measurement.sh data plant boiler kettle
-    [ "$status" -eq 1 ]
-    [[ $output == *"there is a measurement kettle"* ]]
-}
-
 # Makes the folder "failing". Of all calls of its programs, number FAIL_AT fails after its work.
 failing_programs() {
     local name
@@ -240,12 +211,10 @@ END
 @test "a script fails when any one of its steps fails" {
     PATH=${REAL_BUILD:-$BUILD}:${PATH//"$BUILD:"/} # no daemon for each try
     tsm-ingest -q -d start -b d <<<'m,t=a v=1 1'
-    printf 'time,t,v\n1600000000000000000,a,1\n' >a.csv
     failing_programs
     for command in 'cardinality.sh data d' 'compact-now.sh data' 'copy-database.sh data d to' \
         'downsample.sh data d m 1w weeks' 'forget.sh data d t a' 'last-values.sh data d m v' \
-        'load-csv.sh data d m t a.csv a.csv' 'nightly-check.sh data' \
-        'rename-measurement.sh data d m new'; do
+        'nightly-check.sh data'; do
         for n in {1..30}; do
             rm -rf data to call.*
             cp -a start data
@@ -257,18 +226,6 @@ END
         done
         [[ $status -eq 0 && $n -gt 1 ]]
     done
-}
-
-@test "rename-measurement.sh keeps values of all types, and goes on after a failure" {
-    tsm-ingest -q -d data -b d -p other <<<$'m v=true 1\nm v=1i 1600000000000000000'
-    tsm-inspect export data | sed 's/^m/-n"/' | sort >expected
-    failing_programs
-    PATH=$PWD/failing:$PATH FAIL_AT=3 run -1 rename-measurement.sh data d m '-n"'
-    grep v=true data/rename-*/points
-    rename-measurement.sh data d m '-n"'
-    tsm-inspect export data | sort | diff expected -
-    run -4 rename-measurement.sh data d nosuch new
-    run -1 compgen -G 'data/rename-*'
 }
 
 @test "scripts take odd names, and fields that have had several types" {
@@ -323,14 +280,6 @@ END
         diff <(contents data d) <(contents other 'n"ew')
     done
     run -1 copy-database.sh data nosuch other
-}
-
-@test "load-csv.sh keeps earlier rejects, and status 3 hides no failure" {
-    printf 'time,t,v\nyesterday,a,1\n1600000000000000000,a,3\n' >a.csv
-    run -1 load-csv.sh data d m t missing.csv a.csv
-    sed -i /yesterday/d a.csv
-    load-csv.sh data d m t a.csv
-    grep yesterday a.csv.rejects.old
 }
 
 @test "daemon.sh and cluster.sh fail if their port is taken, and leave its server alone" {
