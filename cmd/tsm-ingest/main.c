@@ -30,6 +30,7 @@
 #include "client/remote_writer.h"
 #include "store/disk/data_dir.h"
 #include "store/engine/load.h"
+#include "table/choice.h"
 #include "base/banned.h"
 
 enum {
@@ -102,7 +103,7 @@ static const struct tsm_option options[] = {
 
 static const struct tsm_heading headings[] = {
     {"data", "data database rp"},
-    {"input", "format precision rejects checkpoint ignore-limits"},
+    {"input", "format precision encoding line-end rejects checkpoint ignore-limits"},
     TSM_HEADINGS_INPUT,
     {"storage", "wal dense sync flush-interval"},
     {0},
@@ -233,6 +234,20 @@ static void show_progress(void *ctx, const struct tsm_load_progress *p)
     tsm_progress_show(&run->progress, "%s rows, %sB%s, %s rows/s", rows, bytes, part, rate);
 }
 
+/* The file of rejected rows is UTF-8, whatever the input was. */
+static const char *without_encoding(struct tsm_buf *decided)
+{
+    struct tsm_buf option = {0};
+    tsm_csv_add_option(&option, "encoding", tsm_str_of(opt.csv.encoding));
+    uint8_t *at = memmem(decided->data, decided->len, option.data, option.len);
+    if (at) {
+        decided->len -= option.len;
+        memmove(at, at + option.len, decided->len - (size_t)(at - decided->data));
+    }
+    tsm_buf_release(&option);
+    return tsm_buf_cstr(decided);
+}
+
 static int reject(void *ctx, const struct tsm_load_reject *r, struct tsm_err *err)
 {
     struct run *run = ctx;
@@ -251,7 +266,7 @@ static int reject(void *ctx, const struct tsm_load_reject *r, struct tsm_err *er
             opt.rejects, r->file);
     else if (advise)
         tsm_complain(&program, "to load %s again, give the options of %s", opt.rejects,
-                     tsm_buf_cstr(&run->decided));
+                     without_encoding(&run->decided));
     tsm_buf_reset(&run->decided);
     return rc;
 }
@@ -277,8 +292,9 @@ static void tell_of_csv(void *ctx, enum tsm_csv_news news, const char *message)
         tsm_buf_reset(&run->decided);
         tsm_buf_puts(&run->decided, message);
     }
-    if (news == TSM_CSV_DECIDED ? !opt.dry_run && !opt.common.verbose
-                                : news == TSM_CSV_HINT && opt.common.quiet)
+    if (news == TSM_CSV_DECIDED || news == TSM_CSV_REMARK
+            ? !opt.dry_run && !opt.common.verbose
+            : news == TSM_CSV_HINT && opt.common.quiet)
         return;
     clear_progress(ctx);
     tsm_complain(&program, "%s%s", news == TSM_CSV_HINT || news == TSM_CSV_LOSS ? "warning: " : "",
@@ -650,9 +666,10 @@ static int finish(struct run *run, const struct destination *d, struct tsm_load_
                      " rows, as InfluxDB does",
                      st.dropped_fields);
     if (result->rejected) {
-        tsm_complain(&program, "%" PRIu64 " line%s rejected%s%s", result->rejected,
+        tsm_complain(&program, "%" PRIu64 " line%s rejected%s%s%s", result->rejected,
                      result->rejected == 1 ? " was" : "s were", opt.rejects ? "; they are in " : "",
-                     opt.rejects ? opt.rejects : "");
+                     opt.rejects ? opt.rejects : "",
+                     opt.rejects && opt.csv.encoding ? ", which needs no --encoding" : "");
         if (status == TSM_EXIT_OK)
             status = TSM_EXIT_REJECTED;
     }

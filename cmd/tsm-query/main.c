@@ -88,7 +88,7 @@ static const struct tsm_heading headings[] = {
     {"data", "data database rp skip-corrupt skip-missing"},
     {"query", "file dry-run run-continuous-queries *-version"},
     {"output", "format precision pretty no-header exit-status"},
-    {"text files", "input-*"},
+    {"text files", "input-* encoding line-end"},
     TSM_HEADINGS_INPUT,
     {0},
 };

@@ -356,8 +356,10 @@ static int read_file(const char *path, struct tsm_buf *out, struct tsm_err *err)
 static struct tsm_str in_utf8(struct tsm_str text, struct tsm_buf *room)
 {
     struct tsm_recoder recoder = {0};
-    const char *wide = tsm_utf16_of(text);
-    if (wide && tsm_recoder_open(&recoder, wide)) {
+    /* Like influxd, this follows a byte order mark. */
+    const bool wide = tsm_str_starts(text, TSM_STR("\xff\xfe")) ||
+                      tsm_str_starts(text, TSM_STR("\xfe\xff"));
+    if (wide && tsm_recoder_open(&recoder, "UTF-16")) {
         tsm_recode(&recoder, text, true, room);
         text = tsm_buf_view(room);
     }

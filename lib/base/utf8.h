@@ -14,6 +14,8 @@ size_t tsm_utf8_length(const uint8_t *p, size_t n);
 /* Writes a code point; the length of its sequence. */
 size_t tsm_utf8_encode(uint32_t c, char out[4]);
 bool tsm_utf8_valid(struct tsm_str s);
+/* The length of the longest beginning of s that is well-formed and has no NUL. */
+size_t tsm_utf8_text_length(struct tsm_str s);
 /* Appends s with U+FFFD for every wrong byte. */
 void tsm_utf8_clean(struct tsm_buf *out, struct tsm_str s);
 /* Appends s as one line that cannot harm a terminal, for logs and messages that repeat text of

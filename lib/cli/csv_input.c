@@ -6,6 +6,7 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
 #include "base/url.h"
@@ -30,23 +31,16 @@ static char separator_of(const struct tsm_program *p, const char *text)
     return text[0];
 }
 
-/* Rows are cut before they are converted, so quotes and line ends have to be those of ASCII. */
-static void check_encoding(const struct tsm_program *p, const char *encoding)
+/* Returns NULL for UTF-8, which needs no conversion. */
+static const char *encoding_of(const struct tsm_program *p, const char *encoding)
 {
-    const struct tsm_str marks = TSM_STR("\",;\n01ab");
     struct tsm_recoder r;
-    struct tsm_buf text = {0};
-    if (!encoding)
-        return;
+    if (!encoding || strcasecmp(encoding, "UTF-8") == 0 || strcasecmp(encoding, "UTF8") == 0)
+        return NULL;
     if (!tsm_recoder_open(&r, encoding))
         tsm_usage(p, "option --encoding: '%s' is not known; iconv -l lists the names", encoding);
-    tsm_recode(&r, marks, true, &text);
-    bool plain = tsm_str_eq(tsm_buf_view(&text), marks) && !strcasestr(encoding, "2022") &&
-                 strcasecmp(encoding, "UTF-7") != 0;
-    tsm_buf_release(&text);
     tsm_recoder_release(&r);
-    if (!plain && strncasecmp(encoding, "UTF-16", 6) != 0)
-        tsm_usage(p, "option --encoding: convert the file by iconv -f %s -t UTF-8", encoding);
+    return encoding;
 }
 
 static void check_types(const struct tsm_program *p, struct tsm_str list)
@@ -150,7 +144,6 @@ void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_argumen
         tsm_usage(p, "option --decimal: '%s' is neither '.' nor ','", a->decimal);
     if (a->skip && !tsm_parse_uint(tsm_str_of(a->skip), &o->skip))
         tsm_usage(p, "option --skip: '%s' is not a number of lines", a->skip);
-    check_encoding(p, a->encoding);
     check_types(p, tsm_str_of(a->types));
     take_cell_options(p, a, o);
     if (a->rows && formats >> TSM_LOAD_CSV & 1 && !(formats >> TSM_LOAD_JSONL & 1))
@@ -161,7 +154,7 @@ void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_argumen
     if (*a->unless_json && !load->npaths && fstat(0, &in) == 0 && S_ISCHR(in.st_mode))
         tsm_usage(p, "%s", a->unless_json);
     o->unless_json = *a->unless_json ? a->unless_json : NULL;
-    o->encoding = a->encoding;
+    o->encoding = encoding_of(p, a->encoding);
     o->line_end = (char)(!a->line_end ? '\0' : a->line_end[0] == 'c' ? '\r' : '\n');
     o->separator = separator_of(p, a->separator);
     o->trim = (char)(a->trim ? a->trim[0] : '\0');
@@ -213,6 +206,33 @@ static void add_command(struct tsm_buf *out, char *const *argv, int operands,
     tsm_buf_release(&url);
 }
 
+static bool is_input(const char *operand)
+{
+    struct stat st;
+    return strcmp(operand, "-") == 0 || stat(operand, &st) == 0;
+}
+
+/* Appends the user's command, changed to read JSON lines from a pipe instead of its files. */
+static void add_pipe_reader(struct tsm_buf *out, const struct tsm_program *p, char *const *argv,
+                            int operands, struct tsm_buf *options)
+{
+    struct tsm_arena arena = {0};
+    const char *format = "format";
+    int n = 0;
+    for (size_t i = 0; i < p->noptions; i++)
+        format = strcmp(p->options[i].name, "input-format") == 0 ? "input-format" : format;
+    tsm_csv_add_option(options, format, TSM_STR("jsonl"));
+    while (argv[n])
+        n++;
+    char **kept = tsm_arena_calloc(&arena, ((size_t)n + 1) * sizeof *kept);
+    for (int i = 0, k = 0; i < n; i++)
+        if (i < operands || !is_input(argv[i]))
+            kept[k++] = argv[i];
+    add_command(out, kept, operands, tsm_buf_view(options));
+    tsm_buf_puts(out, " -");
+    tsm_arena_release(&arena);
+}
+
 void tsm_csv_complain(const struct tsm_program *p, char *const *argv, int operands,
                       const char *message)
 {
@@ -221,11 +241,15 @@ void tsm_csv_complain(const struct tsm_program *p, char *const *argv, int operan
     text = tsm_csv_take_cause(&rest);
     tsm_complain(p, "%.*s", (int)text.n, text.p);
     while (tsm_csv_take_choice(&rest, &text, &options)) {
-        tsm_buf_puts(&lines, options.n ? "  if " : "  ");
+        const bool pipe = tsm_csv_take_pipe(&options);
+        tsm_buf_puts(&lines, pipe ? "    " : options.n ? "  if " : "  ");
         tsm_utf8_line(&lines, text);
-        if (options.n) {
-            tsm_buf_reset(&quoted);
-            tsm_utf8_line(&quoted, options);
+        tsm_buf_reset(&quoted);
+        tsm_utf8_line(&quoted, options);
+        if (pipe) {
+            tsm_buf_puts(&lines, " |");
+            add_pipe_reader(&lines, p, argv, operands, &quoted);
+        } else if (options.n) {
             tsm_buf_puts(&lines, ":\n   ");
             add_command(&lines, argv, operands, tsm_buf_view(&quoted));
         }

@@ -26,6 +26,9 @@ struct tsm_csv_arguments {
      "line csv jsonl", NULL, &(a)->format}, \
     {0, precision_name, TSM_OPT_CHOICE, "UNIT", "unit of integer timestamps (default ns)", \
      "ns us ms s m h", NULL, &(a)->precision}, \
+    {0, "encoding", TSM_OPT_STRING, "NAME", \
+     "encoding of the input, e.g. WINDOWS-1252 or UTF-16 (default UTF-8)", NULL, NULL, \
+     &(a)->encoding}, \
     {0, "rows", TSM_OPT_STRING, "PATH", \
      "jsonl: keys that lead to the rows of a document, e.g. data.items", \
      NULL, NULL, &(a)->rows}, \
@@ -97,15 +100,12 @@ struct tsm_csv_arguments {
      &(a)->long_rows}, \
     {0, "columns", TSM_OPT_NAMES, "NAMES", "csv: names of the columns, when there is no header", \
      NULL, NULL, &(a)->columns}, \
-    {0, "encoding", TSM_OPT_STRING, "NAME", "csv: encoding, e.g. UTF-8 or WINDOWS-1252", NULL, \
-     NULL, \
-     &(a)->encoding}, \
-    {0, "line-end", TSM_OPT_CHOICE, "NAME", "csv: line ending; lf includes CR LF", "lf cr", NULL, \
+    {0, "line-end", TSM_OPT_CHOICE, "NAME", "line ending; lf includes CR LF", "lf cr", NULL, \
      &(a)->line_end}
 #define TSM_HEADINGS_INPUT \
     {"columns of CSV and JSON", "rows measurement* tags file-tag duplicates fields types null"}, \
     {"times in CSV and JSON", "time time-* date-order first-year"}, \
-    {"layout of CSV", "decimal negative units separator trim skip *-rows columns encoding line-end"}
+    {"layout of CSV", "decimal negative units separator trim skip *-rows columns"}
 /* clang-format on */
 
 /* Validates the input options in a, and sets the format, timestamp unit and CSV settings of `load`,

@@ -15,7 +15,6 @@
 
 #include "base/alloc.h"
 #include "format/archive_library.h"
-#include "format/recode.h"
 #include "base/banned.h"
 
 enum {
@@ -162,18 +161,6 @@ static int open_packed(struct tsm_input *in)
     return TSM_OK;
 }
 
-/* Files that are no text get one message, instead of one for each of their lines. */
-static const char *foreign(const uint8_t *p, size_t n)
-{
-    if (tsm_utf16_of(tsm_str((const char *)p, n)))
-        return NULL;
-    if (n >= 4 && memcmp(p, "PK\x03\x04", 4) == 0)
-        return "is a ZIP file or a workbook: save the table as CSV";
-    if (n >= 4 && memcmp(p, "\x16\xd1\x16\xd1", 4) == 0)
-        return "is a TSM file: see tsm-inspect export";
-    return n && memchr(p, 0, n < 16 ? n : 16) ? "is a binary file, not text" : NULL;
-}
-
 static int detect(struct tsm_input *in)
 {
     while (in->kind == UNKNOWN) {
@@ -198,9 +185,6 @@ static int detect(struct tsm_input *in)
             if (rc)
                 return rc;
         } else if (in->raw_end || in->len >= MAGIC_MAX || !may_be_packed(in->raw[0])) {
-            const char *what = foreign(in->raw, in->len);
-            if (what)
-                return tsm_err_set(&in->fault, TSM_ECORRUPT, "%s %s", in->name, what);
             in->kind = PLAIN;
         }
     }

@@ -1,7 +1,6 @@
 /*
  * format/input.h: reads a file or a pipe, and unpacks it when it starts like gzip, LZ4, Zstandard,
- * xz or bzip2. The input may have several gzip members or several LZ4 frames. What is plainly no
- * text is refused with TSM_ECORRUPT.
+ * xz or bzip2. The input may have several gzip members or several LZ4 frames.
  */
 #ifndef TSM_FORMAT_INPUT_H
 #define TSM_FORMAT_INPUT_H

@@ -2,14 +2,31 @@
 #include "format/recode.h"
 
 #include <errno.h>
-#include <strings.h>
 
 #include "base/banned.h"
 
+/* The number of zeros that make a whole character: 2 in UTF-16, 4 in UTF-32, else 1. */
+static size_t unit_of(iconv_t cd)
+{
+    char zeros[4] = {0}, out[8];
+    size_t unit = 1;
+    for (; unit < sizeof zeros; unit *= 2) {
+        char *in = zeros, *to = out;
+        size_t left = unit, room = sizeof out;
+        if (iconv(cd, &in, &left, &to, &room) != (size_t)-1 || errno != EINVAL)
+            break;
+    }
+    return unit;
+}
+
 bool tsm_recoder_open(struct tsm_recoder *r, const char *encoding)
 {
-    *r = (struct tsm_recoder){.cd = iconv_open("UTF-8", encoding),
-                              .unit = strncasecmp(encoding, "UTF-16", 6) == 0 ? 2 : 1};
+    *r = (struct tsm_recoder){.cd = iconv_open("UTF-8", encoding)};
+    if ((intptr_t)r->cd == -1)
+        return false;
+    r->unit = unit_of(r->cd);
+    iconv_close(r->cd); /* it would no longer look for a byte order mark */
+    r->cd = iconv_open("UTF-8", encoding);
     r->open = (intptr_t)r->cd != -1;
     return r->open;
 }
@@ -50,19 +67,4 @@ void tsm_recoder_release(struct tsm_recoder *r)
         iconv_close(r->cd);
     tsm_buf_release(&r->rest);
     r->open = false;
-}
-
-const char *tsm_utf16_of(struct tsm_str head)
-{
-    enum { LOOK = 16 };
-    if (tsm_str_starts(head, TSM_STR("\xff\xfe\0\0")))
-        return NULL; /* UTF-32 */
-    bool little = head.n >= 2, big = little;
-    for (size_t i = 0; i + 1 < head.n && i < LOOK; i += 2) {
-        little &= head.p[i] && !head.p[i + 1];
-        big &= !head.p[i] && head.p[i + 1];
-    }
-    return little || tsm_str_starts(head, TSM_STR("\xff\xfe")) ? "UTF-16LE"
-           : big || tsm_str_starts(head, TSM_STR("\xfe\xff"))  ? "UTF-16BE"
-                                                               : NULL;
 }

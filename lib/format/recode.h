@@ -17,11 +17,9 @@ struct tsm_recoder {
 /* False: the system does not know the encoding. */
 bool tsm_recoder_open(struct tsm_recoder *r, const char *encoding);
 /* Appends the next part of a text; last: no more follows. What the encoding does not have becomes
- * the byte 0xff, which is no UTF-8. */
+ * the byte 0xff, which is no UTF-8: the caller must reject its line. `text` may be the end of
+ * `out`, beyond its length. */
 void tsm_recode(struct tsm_recoder *r, struct tsm_str text, bool last, struct tsm_buf *out);
 void tsm_recoder_release(struct tsm_recoder *r);
-
-/* "UTF-16LE" or "UTF-16BE" if the mark or the zeros at the start of a text say so; else NULL. */
-const char *tsm_utf16_of(struct tsm_str head);
 
 #endif

@@ -48,6 +48,19 @@ void tsm_csv_add_option_choice(struct tsm_buf *message, const char *when, const 
     tsm_buf_release(&options);
 }
 
+void tsm_csv_add_pipe(struct tsm_buf *message, const char *command, const char *options)
+{
+    tsm_buf_printf(message, MARK "%s" MARK "|%s" MARK, command, options);
+}
+
+bool tsm_csv_take_pipe(struct tsm_str *options)
+{
+    const bool pipe = tsm_str_starts(*options, TSM_STR("|"));
+    if (pipe)
+        *options = tsm_str(options->p + 1, options->n - 1);
+    return pipe;
+}
+
 void tsm_csv_add_detail(struct tsm_buf *message, const char *fmt, ...)
 {
     char text[500];

@@ -18,6 +18,9 @@ void tsm_csv_add_choice(struct tsm_buf *message, const char *when, const char *o
 /* The same for a choice with one option, whose value it quotes. */
 void tsm_csv_add_option_choice(struct tsm_buf *message, const char *when, const char *option,
                                struct tsm_str value);
+/* Appends a command that writes JSON lines. The user's command follows it, with `options`, and
+ * reads them instead of its files. */
+void tsm_csv_add_pipe(struct tsm_buf *message, const char *command, const char *options);
 /* Appends a line of its own that is no choice, such as a row. */
 void tsm_csv_add_detail(struct tsm_buf *message, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
@@ -26,6 +29,8 @@ void tsm_csv_add_detail(struct tsm_buf *message, const char *fmt, ...)
 struct tsm_str tsm_csv_take_cause(struct tsm_str *message);
 /* Then takes the next choice, or a detail, whose options are empty. False: no whole one is left. */
 bool tsm_csv_take_choice(struct tsm_str *message, struct tsm_str *text, struct tsm_str *options);
+/* Whether the choice with these options is a pipe, whose text is the command. Takes off the sign. */
+bool tsm_csv_take_pipe(struct tsm_str *options);
 
 /* Appends a blank and the value, quoted for a shell. */
 void tsm_csv_add_argument(struct tsm_buf *out, struct tsm_str value);

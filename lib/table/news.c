@@ -100,7 +100,7 @@ void tsm_csv_add_renaming(const struct tsm_csv *csv, const struct tsm_csv_table 
 static void add_layout(const struct tsm_csv *csv, struct tsm_buf *out)
 {
     const struct tsm_csv_layout *l = &csv->layout;
-    add_word(out, "encoding", l->wide ? l->wide : l->encoding ? l->encoding : "UTF-8");
+    add_word(out, "encoding", csv->opt->encoding);
     add_word(out, "line-end", l->cr ? "cr" : "lf");
     tsm_csv_add_option(out, "separator",
                        l->shape.separator == '\t'             ? TSM_STR("tab")
@@ -207,6 +207,9 @@ void tsm_csv_tell_json_decisions(struct tsm_csv *csv)
 {
     const struct tsm_csv_table *t = csv->table;
     struct tsm_buf out = {0}, tags = {0};
+    add_word(&out, "encoding", csv->opt->encoding);
+    if (csv->context.rows.n)
+        tsm_csv_add_option(&out, "rows", csv->context.rows);
     if (t)
         add_time(csv, &out);
     tsm_buf_str(&tags, csv->opt->tags);
@@ -217,6 +220,10 @@ void tsm_csv_tell_json_decisions(struct tsm_csv *csv)
     if (csv->opt->file_tag.n)
         tsm_csv_add_option(&out, "file-tag", csv->opt->file_tag);
     tsm_csv_tell(csv, TSM_CSV_DECIDED, 0, "--format jsonl%s", tsm_buf_cstr(&out));
+    for (struct tsm_str rest = csv->context.remarks; rest.n;) {
+        const struct tsm_str remark = tsm_csv_take_until(&rest, '\n');
+        tsm_csv_tell(csv, TSM_CSV_REMARK, 0, "%.*s", (int)remark.n, remark.p);
+    }
     tsm_buf_release(&out);
     tsm_buf_release(&tags);
 }

@@ -25,7 +25,7 @@ static inline const char *tsm_csv_skip_name(enum tsm_csv_odd kind)
 
 /* Lists are as tsm_csv_take_name() takes them. */
 struct tsm_csv_options {
-    const char *encoding; /* as iconv(3) names it */
+    const char *encoding; /* of any input, as iconv(3) names it; NULL: UTF-8 */
     char line_end;        /* '\n' or '\r' */
     char separator;
     char trim; /* 'y' or 'n': whether text loses the blanks around it */

@@ -28,7 +28,7 @@ static int begin_table(struct tsm_csv *csv, struct tsm_str text, size_t at, stru
         return tsm_err_wrap(err, rc, "%s:%llu", csv->context.name, (unsigned long long)line);
     }
     if (csv->table && !t->maker)
-        tsm_csv_tell(csv, TSM_CSV_HINT, line, "this line is the header of the rows below it");
+        tsm_csv_tell(csv, TSM_CSV_REMARK, line, "this line is the header of the rows below it");
     tsm_csv_table_free(csv->table);
     csv->table = t;
     csv->tables++;
@@ -48,18 +48,14 @@ static int begin_first_table(struct tsm_csv *csv, struct tsm_err *err)
 {
     struct tsm_str sample = tsm_buf_view(&csv->sample);
     struct tsm_err cause;
-    if (csv->layout.units)
-        tsm_csv_tell(csv, TSM_CSV_HINT, csv->layout.lines,
-                     "the words between the header and the first row are passed over");
-    if (csv->layout.titles)
-        tsm_csv_tell(csv, TSM_CSV_HINT, csv->layout.skip + 1,
-                     "this line is the header, and those before it are passed over (--skip)");
     int rc = begin_table(csv, tsm_buf_view(&csv->header), csv->layout.header, sample,
                          csv->layout.skip + 1, err);
     if (rc == TSM_OK && (rc = tsm_csv_learn(csv, sample, csv->complete, &cause)) != TSM_OK)
         tsm_err_set(err, rc, "%s: %s", csv->context.name, cause.msg);
     if (rc == TSM_OK)
         tsm_csv_tell_decisions(csv);
+    if (rc == TSM_OK)
+        tsm_csv_remark_on_header(csv);
     release_sample(csv);
     return rc;
 }
@@ -186,12 +182,7 @@ static int settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
     csv->told_of_rounding |= o->rounded_line > 0;
     csv->valueless += o->valueless;
     csv->dropped += o->dropped;
-    for (size_t i = 0; i < TSM_CSV_ODD_KINDS; i++) {
-        csv->odd[i].passed += o->odd[i].passed;
-        csv->odd[i].rejected += o->odd[i].rejected;
-        if (!csv->odd[i].first && o->odd[i].first)
-            csv->odd[i].first = line + o->odd[i].first;
-    }
+    tsm_csv_add_odd_lines(csv, o->odd, line);
     csv->awaits_header |= o->used < part->text.n;
     part->text = o->used ? tsm_str(part->text.p + o->used, part->text.n - o->used) : part->text;
     part->lines = o->lines;

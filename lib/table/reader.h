@@ -21,6 +21,7 @@
 
 enum tsm_csv_news {
     TSM_CSV_DECIDED, /* the options that say what was decided, quoted for a shell */
+    TSM_CSV_REMARK,  /* follows those, where they are shown: what no option says, as unread lines */
     TSM_CSV_HINT,    /* something may not be as the user wants it */
     TSM_CSV_LOSS,    /* something of the file will not be found in the database */
     TSM_CSV_FAILURE, /* the same, because of a wrong decision: the load has failed */
@@ -42,8 +43,9 @@ struct tsm_csv_context {
     int64_t now;         /* for rows without a time */
     bool live;           /* they get tsm_csv_part.now instead */
     bool document;       /* the JSON lines were made of documents */
-    bool collected;      /* a pipe that is read as a file, so its rows arrive at once */
-    size_t memory;       /* for finding rows that replace each other */
+    struct tsm_str rows, remarks; /* of those, as in struct tsm_json_findings */
+    bool collected;               /* a pipe that is read as a file, so its rows arrive at once */
+    size_t memory;                /* for finding rows that replace each other */
     /* The text behind the sample, if pread(2) gives it; else size is 0. fd is taken over. */
     struct tsm_csv_rest {
         int fd;
@@ -66,9 +68,12 @@ struct tsm_csv *tsm_csv_open(const struct tsm_csv_options *opt, const struct tsm
 /* Tells what concerns the whole file, unless nothing was settled. NULL is allowed. */
 void tsm_csv_close(struct tsm_csv *csv);
 
+enum { TSM_CSV_ODD_SHOWN = 8 };
+
 struct tsm_csv_odd_lines {
     uint64_t passed, rejected;
-    uint64_t first; /* its number; 0: there is none */
+    uint64_t first;                    /* the number of a rejected one; 0: there is none */
+    uint64_t lines[TSM_CSV_ODD_SHOWN]; /* those of the first that were passed over */
 };
 
 /* A piece of whole records on its way into points. */

@@ -7,7 +7,6 @@
 
 #include <pthread.h>
 
-#include "format/recode.h"
 #include "table/choice.h"
 #include "table/reader.h"
 #include "table/series/repeats.h"
@@ -73,12 +72,13 @@ enum { TSM_CSV_TIME_PARTS = 7 };
 
 struct tsm_csv_table {
     struct tsm_csv_shape shape;
-    const char *encoding;
+    bool unchecked;        /* the rows were made of JSON values, which may hold a NUL */
     struct tsm_str text;   /* the header and what is before it, as written */
     struct tsm_str header; /* its record; empty: the options name the columns */
     struct tsm_csv_column *columns;
     size_t ncolumns, nneeded; /* a row may lack the unnamed columns at the end */
     size_t width;             /* the columns that have cells; annotations make the others */
+    size_t gap;               /* the number of a column that the header lacks; 0: none */
     bool has_short;           /* rows, in the sample */
     bool fills;               /* a row may lack named columns, too */
     size_t nlast;             /* then a row without a line end needs so many cells */
@@ -203,6 +203,7 @@ struct tsm_csv_scan {
     const struct tsm_csv_table *table;
     struct tsm_str rest; /* after a header was met, it begins with that */
     uint32_t lines;      /* before rest */
+    const char *sound;   /* the text up to here is known to be UTF-8 without NUL */
     struct tsm_arena *arena;
 
     struct tsm_str record;
@@ -220,7 +221,6 @@ struct tsm_csv_scan {
     size_t nlast_time; /* 0: none */
 
     struct tsm_buf text, key;
-    struct tsm_recoder recoder;
 };
 
 void tsm_csv_scan_begin(struct tsm_csv_scan *s, const struct tsm_csv_table *t, struct tsm_str text,
@@ -234,8 +234,6 @@ struct tsm_str tsm_csv_scan_group(struct tsm_csv_scan *s);
 /* Appends the name of a column and `advice` to the cause of a bad row. Returns false. */
 bool tsm_csv_scan_blame(struct tsm_csv_scan *s, size_t column, const char *advice);
 void tsm_csv_scan_end(struct tsm_csv_scan *s);
-/* A record in UTF-8: itself, or a copy in the arena. False: it is not of its encoding. */
-bool tsm_csv_scan_decode(struct tsm_csv_scan *s, struct tsm_str *record);
 struct tsm_str tsm_csv_unguard(struct tsm_str text);
 /* NULL: there is none. Blanks around the name do not count unless they tell columns apart. */
 struct tsm_csv_column *tsm_csv_column(const struct tsm_csv_table *t, struct tsm_str name);
@@ -246,6 +244,9 @@ struct tsm_csv_column *tsm_csv_column(const struct tsm_csv_table *t, struct tsm_
 enum tsm_csv_odd tsm_csv_line_kind(const struct tsm_csv_scan *s);
 /* Decides what happens to odd lines. It needs t->width and t->nneeded, and may raise the first. */
 void tsm_csv_measure_rows(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows);
+/* Adds the odd lines of a piece, which has `line` lines before it, to those of the file. */
+void tsm_csv_add_odd_lines(struct tsm_csv *csv, const struct tsm_csv_odd_lines *odds,
+                           uint64_t line);
 void tsm_csv_report_odd_lines(struct tsm_csv *csv);
 
 /* ---- headerless.c ---- */
@@ -281,6 +282,8 @@ void tsm_csv_table_free(struct tsm_csv_table *t);
 /* `at` is where the header's record begins in text. */
 int tsm_csv_read_header(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str text,
                         size_t at, struct tsm_str rows, struct tsm_err *err);
+/* Tells which lines around the first header are no rows. */
+void tsm_csv_remark_on_header(struct tsm_csv *csv);
 /* rows: a sample. csv->table is the table before. */
 int tsm_csv_find_time(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                       struct tsm_err *err);

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "format/recode.h"
 #include "table/reader.h"
 
 struct outcome {
@@ -133,14 +132,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .nulls = data[1] & 2 ? TSM_STR("-1,x") : tsm_str(NULL, 0),
         .times = {.unit = data[0] & 128 ? 1000000000 : 0, .format = formats[data[1] >> 2 & 3]},
     };
-    struct tsm_recoder r = {0};
-    struct tsm_buf narrow = {0};
-    if (tsm_utf16_of(text) && tsm_recoder_open(&r, tsm_utf16_of(text))) {
-        tsm_recode(&r, text, true, &narrow);
-        text = tsm_buf_view(&narrow);
-    }
     read_file(&opt, text);
-    tsm_recoder_release(&r);
-    tsm_buf_release(&narrow);
     return 0;
 }

@@ -143,6 +143,12 @@ def write(table, d):
     return (d["end"].join(lines) + d["end"] * (not d["unfinished"])).encode(d["encoding"])
 
 
+def encoding_option(d):
+    """What tsm-ingest must be told about the encoding of a dialect."""
+    name = {"utf-16": "UTF-16", "utf-16-be": "UTF-16BE", "cp1252": "WINDOWS-1252"}
+    return ["--encoding", name[d["encoding"]]] if d["encoding"] in name else []
+
+
 def exported(directory):
     """The points of database db, as sorted lines."""
     if not os.path.exists(directory + "/data"):

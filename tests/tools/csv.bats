@@ -42,9 +42,9 @@ rows() {
 
 @test "-n prints the decisions as options, and stores nothing" {
     tsm-ingest <<<'other v=1 1'
-    table 'Meter 7\r\rDate;Time;K\xfcche;n\r3/15/2024;8:15;1,5;N/A\r3/16/2024;8:15;2;4\r' -n
-    [ "${lines[-1]}" = "tsm-ingest: m.csv: --format csv --encoding WINDOWS-1252 --line-end cr --separator ';' --skip 2 --time Date,Time --date-order mdy --time-zone UTC --decimal , --null N/A --measurement m --types 'Küche:float,n:float'" ]
-    [[ $output == *"m.csv:3: this line is the header, and those before it are passed over"* ]]
+    table 'Meter 7\r\rDate;Time;K\xfcche;n\r3/15/2024;8:15;1,5;N/A\r3/16/2024;8:15;2;4\r' -n --encoding WINDOWS-1252
+    [ "${lines[-2]}" = "tsm-ingest: m.csv: --format csv --encoding WINDOWS-1252 --line-end cr --separator ';' --skip 2 --time Date,Time --date-order mdy --time-zone UTC --decimal , --null N/A --measurement m --types 'Küche:float,n:float'" ]
+    [[ $output == *"m.csv: the preamble is passed over: lines 1 to 2"* ]]
     has_rows 1
 }
 
@@ -76,6 +76,18 @@ rows() {
     [ "$(stored)" = 'm v="При" 1709596800000000000' ]
 }
 
+@test "a refusal of the header offers a command that loads the rows" {
+    check() {
+        rm -rf data
+        table "$1"
+        [ "$status" -eq 2 ]
+        eval "${lines[2]}"
+        [ "$(stored | cut -d' ' -f2 | xargs)" = "$2" ]
+    }
+    check 'Log\n2024-03-05,1\n2024-03-06,2\n' 'c2=1 c2=2'
+    check "$(printf '2024-03-0%s,1,2\\n' {1..9})time,v,w\n2024-04-05,3,4\n" 'v=3,w=4'
+}
+
 @test "numbers as times get their unit by their size; with -f csv they stay nanoseconds, with a hint" {
     for time in 1709625600 1709625600000 1709625600000000 2024030508; do
         table "time,v\n$time,1\n"
@@ -96,7 +108,9 @@ rows() {
 
 @test "loggers: units below the header, a header as a comment, a zone in the header" {
     table 'TOA5,x\nTIMESTAMP,BattV\nTS,Volts\n,Avg\n2024-03-05 08:15,12.5\n'
-    [[ $status -eq 0 && $output == *"m.csv:4: the words between"* ]]
+    [[ $status -eq 0 && $output != *"passed over"* ]]
+    run -0 tsm-ingest -n m.csv
+    [[ $output == *"the words below the header are passed over: lines 3 to 4"* ]]
     table 'installed,timestamp,v\n2020-01-01,1709626501,1\n' --fields v
     table '"Date Time, GMT-05:00",v\n2024-03-05 03:15:02,2\n'
     [[ $output == *"read with --time-zone -05:00"* ]]
@@ -115,7 +129,7 @@ rows() {
 
 @test "rejected rows load again by the options of the message" {
     printf 'Zeit;W\n15.03.2024;1,5\n16.03.2024 x;1.240\n' | iconv -t UTF-16 >m.csv
-    run -3 tsm-ingest --rejects bad.csv m.csv
+    run -3 tsm-ingest --encoding UTF-16 --rejects bad.csv m.csv
     sed -i 's/ x//' bad.csv
     sed -n 's/.*give the options of m.csv: //p' <<<"$output" | xargs tsm-ingest bad.csv
     [ "$(stored | cut -d' ' -f1,2 | xargs)" = 'm W=1.5 m W=1240' ]
@@ -178,7 +192,7 @@ rows() {
 }
 
 @test "joined files: each rejected row is saved below its own header, and a checkpoint loses none" {
-    table 'time,a\n2024-03-05,1\nx,1\ntime,a\n2024-03-06,2\nb,time\n3,2024-03-07\n4,y\n' --rejects bad.csv --checkpoint c
+    table 'time,a\n2024-03-05,1\nx,1\ntime,a\n2024-03-06,2\nb,time\n3,2024-03-07\n4,y\n' -v --rejects bad.csv --checkpoint c
     [[ $status -eq 3 && $output == *"m.csv:6: this line is the header"* && $output == *m.csv:8:* ]]
     [ "$(cat bad.csv)" = $'time,a\nx,1\nb,time\n4,y' ]
     echo 5,2024-03-08 >>m.csv
@@ -188,9 +202,9 @@ rows() {
 
 @test "a checkpoint goes on in UTF-16 with CR line ends" {
     { echo time,ü && rows 1 90000 ,1; } | tr '\n' '\r' | iconv -f UTF-8 -t UTF-16 >m.csv
-    tsm-ingest --checkpoint c m.csv
+    tsm-ingest --encoding UTF-16 --checkpoint c m.csv
     rows 90001 90002 ,1 | tr '\n' '\r' | iconv -t UTF-16LE >>m.csv
-    run tsm-ingest --checkpoint c --summary json m.csv
+    run tsm-ingest --encoding UTF-16 --checkpoint c --summary json m.csv
     [ "$(jq .rows <<<"$output")" -eq 2 ]
     has_rows 90002
 }
@@ -216,7 +230,7 @@ rows() {
 
 @test "wrong options for CSV write nothing" {
     no_daemon "it would make the directory"
-    for option in --types=v --skip=x --encoding=none --encoding=UTF-32 --date-order=dym --trim=1; do
+    for option in --types=v --skip=x --encoding=none --date-order=dym --trim=1; do
         table 'time,v\n2024-03-05,1\n' "$option"
         [[ $status -eq 2 && ! -e data ]]
     done

@@ -120,12 +120,14 @@ names() {
     names '--long-rows keep' 'a=1 a=2,column3=3'
 }
 
-@test "totals, comments and a footer are passed over with a warning, other lines on request" {
+@test "totals, comments and a footer are passed over, as -n says, and other lines on request" {
     reads 'time,a\n@,1\n# restart\n@,2\n-----\nTotal:,3\n\nAll values are provisional\n' 'a=1 a=2'
-    again -q
-    [[ $output == *'m.csv:3: totals and comments are passed over (3 in all)'*m.csv:8:* ]]
+    [[ $output != *warning* ]]
+    again -n
+    [[ $output == *'comments are passed over: lines 3, 5, 6'*'text are passed over: line 8'* ]]
     again --skip-rows empty
     gave 3 'a=1 a=2'
+    reads '```csv\ntime,a\n@,1\n@,2\n```\n' 'a=1 a=2'
     for line in 'sensor lost' '#VALUE!,5' ',5'; do
         table "time,a\n@,1\n$line\n@,2\n"
         gave 3 'a=1 a=2'
@@ -249,7 +251,8 @@ names() {
     rows="date;v\n$(printf '2024-01-0%s;1,5\\n' 1 2 3 4 5)"
     for day in 1 5; do
         reads "${rows}2024-01-0$day;7,5\n" 'v=1.5 v=1.5 v=1.5 v=1.5 v=1.5'
-        [[ $output == *'m.csv:7: totals and comments are passed over'* ]]
+        again -n
+        [[ $output == *'totals and comments are passed over: line 7'* ]]
     done
     again --duplicates last
     gave 0 'v=1.5 v=1.5 v=1.5 v=1.5 v=7.5'
@@ -268,11 +271,11 @@ names() {
     names '--columns year,doy,hhmm,c4' 'c4=7 c4=8'
     [[ $(points) == *'=8 1675990740000000000' ]]
     table '777,2023,50\n41,58,7\n41,59,8\n41,100,9\n'
-    [[ $output == *'--skip 1 --columns doy,hhmm,c3' ]]
+    [[ $output == *'--skip 1 --columns doy,hhmm,c3 m.csv' ]]
     again --skip 1 --columns doy,hhmm,c3
     [[ $output == *"--time doy,hhmm --time-format '%j %H%M' --first-year 2023"* ]]
     table '41,58,7\n41,59,8\n41,60,9\n'
-    [[ $output == *'--columns c1,c2,c3' ]]
+    [[ $output == *'--columns c1,c2,c3 m.csv' ]]
 }
 
 @test "a whole reading among close fractions is no sign of thousands" {
@@ -341,6 +344,6 @@ time,z,v\n2024-03-15 10:00,,1\n|--time-zone-column z|time|--time-zone|UTC --time
 time,v\n@,1\n,2\n@,3\n|||--skip-rows untimed||v=1 v=3
 time,v,w\n@,1,2\n@,3\n|||--short-rows keep||v=1,w=2 v=3
 time,v\n@,1\n@,2\n@,3,4\n|||--long-rows keep||v=1 v=2 column3=4,v=3
-time,v\n@,\xe4\n|--encoding UTF-8||--encoding|WINDOWS-1252|v="ä"
+time,v\n@,\xe4\n|||--encoding WINDOWS-1252||v="ä"
 END
 }

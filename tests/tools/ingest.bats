@@ -209,7 +209,7 @@ lines() {
     [ "$output" = $'1970-01-01T00:00:00.000000005Z,a,eu,3\n1970-01-01T00:00:00.000000006Z,,,4' ]
 }
 
-@test "zst, xz and bz2 are unpacked; what is no text gets one message" {
+@test "zst, xz and bz2 are unpacked" {
     for c in zstd xz bzip2; do
         echo "m,c=$c v=1 1" | $c -c >"a.$c"
         ingest "a.$c"
@@ -218,11 +218,6 @@ lines() {
     head -c 20 a.zstd >short
     run ingest short
     [ "$status" -eq 5 ]
-    printf 'm v=1\n' | iconv -t UTF-16 >wide
-    ingest wide
-    [ "$(tsm-query -d data -b db --no-header 'SELECT v FROM m' | wc -l)" -eq 4 ]
-    run ingest "$BASH"
-    [[ $status -eq 5 && $output == *"is a binary file, not text" && ${#lines[@]} -eq 1 ]]
 }
 
 @test "rejected csv records are saved with their header" {

@@ -62,7 +62,14 @@ gives() {
     gives '{"utc_offset_seconds":3600,"hourly_units":{"time":"iso8601"},'"$rows" 'm v=1 A'
     document '{"timezone":"Europe/Berlin",'"$rows"
     run -2 points m.json
-    [ "$(points --time-zone Europe/Berlin m.json)" = 'm v=1 A' ]
+    [ "$(eval "${lines[2]}")" = "m v=1 ${A}000000000" ]
+}
+
+@test "-n names the path of the rows, and each value outside them that is not stored" {
+    document '{"total_count":2,"count":2,"row":1,"a":{"r":[{"ts":A,"v":1},{"ts":B,"v":2}]}}'
+    run -0 tsm-ingest -n -d data m.json
+    [[ $output == *' --rows a.r '*'not stored'*': total_count, count, row'* ]]
+    [ "$(points --types count:integer m.json 2>&1 | head -n 1)" = 'm count=2i,v=1 A' ]
 }
 
 @test "a chunked answer of /query loads, unless a chunk is missing" {
@@ -78,7 +85,7 @@ gives() {
 @test "a line with its own time is one point, unless --rows is given" {
     document '{"ts":A,"r":[{"ts":A,"v":1},{"ts":B,"v":2}]}'
     mv m.json m.jsonl
-    run -0 points m.jsonl
+    run -0 points -v m.jsonl
     [[ $output == *'--rows r'*'r_1_v=2 A' ]]
     [[ $(points --time r_1_ts m.jsonl) == *"r_1_v=2,ts=$A B" ]]
     [ "$(points --rows r m.jsonl)" = $'m v=1 A\nm v=2 B' ]
@@ -88,8 +95,9 @@ gives() {
 @test "other shapes are refused with commands that work" {
     document '{"a":[{"ts":A,"v":1},{"ts":B,"v":2}],"b.c":[{"ts":A,"w":3}]}'
     run -2 tsm-ingest -d data m.json
-    [[ $output == *"--rows a or --rows '\"b.c\"'"* ]]
-    [ "$(points --rows '"b.c"' m.json)" = 'm w=3 A' ]
+    [[ $output == *' --rows a m.json'* ]]
+    eval "${lines[4]}"
+    [ "$(points -d data -b m)" = 'm w=3 A' ]
     eval "$(grep -o 'jq .*' <<<"$output") m.json" >m.jsonl
     [ "$(points m.jsonl)" = $'m v=1 A\nm v=2 B' ]
     document '{"notes":[{"ts":A,"v":1}],"data":[{"v":1},{"v":2},{"v":3},{"v":4}]}'
@@ -106,6 +114,9 @@ gives() {
         head -c "$size" m.json >cut.json
         run ! tsm-ingest -d data cut.json
     done
+    document $'[\n{\n"ts":A,\n"v":1\n},\n]'
+    run -1 tsm-ingest -d data m.json
+    [[ $output == *'m.json:6: invalid JSON: a comma before this bracket'* ]]
     document $'{"ts":\n[[A,1]]\n[[A,\n[[B,2]]\n[[B,2]]'
     run -3 tsm-ingest -d data --rejects bad m.json
     sed -n '1p;3p' m.json | diff - bad
@@ -244,8 +255,8 @@ is_stored() {
 
 @test "several like tables are announced, and a serial number is kept and is no time" {
     document '{"w":[[A,1],[B,2]],"wh":[[A,4],[B,8]]}'
-    run -0 tsm-query -f line 'SELECT sum(value) FROM m GROUP BY table' m.json
-    [[ $output == *'GROUP BY table'*'m,table=w sum=3 0'*'m,table=wh sum=12 0' ]]
+    run -0 tsm-query -v -f line 'SELECT sum(value) FROM m GROUP BY table' m.json
+    [[ $output == *'GROUP BY table'*'m,table=w sum=3 0'*'m,table=wh sum=12 0'* ]]
     gives '{"4711":[[A,1],[B,2]]}' 'm,table=4711 value=1 A' 'm,table=4711 value=2 B'
     gives '{"380016531035":{"A":1,"B":2}}' 'm 380016531035=1 A' 'm 380016531035=2 B'
 }
@@ -264,7 +275,8 @@ is_stored() {
     run -2 points --time time_local m.json
     document '{"timezone":"Europe/Rome","data":[{"time_local":"2023-11-14T23:13:20","ts":A}]}'
     run -2 points m.json
-    [[ $output == *"'time_local' give --time-zone 'Europe/Rome'"* && $output != *UTC* ]]
+    [[ $output == *"'time_local' have no offset"* && $output != *UTC* ]]
+    [[ ${lines[2]} == *' --time-zone Europe/Rome '* ]]
     [ "$(points --time ts m.json)" = 'm time_local="2023-11-14T23:13:20" A' ]
 }
 
@@ -287,7 +299,7 @@ is_stored() {
 @test "no advice is given twice, or after it was followed" {
     document '{"a":[{"ts":A,"v":1}],"b":[{"ts":A,"v":2}],"c":[{"ts":A,"w":3}],"d":[{"ts":A,"w":4}]}'
     run -2 points m.json
-    [[ $output == *"give --rows '*', or convert"* ]]
+    [ "$(grep -o -e '--rows [^ ]*' <<<"$output")" = "--rows '*'" ]
     printf '%s\n' time,v 5,1 >m.csv
     run -0 points --input-precision s m.csv
     [ "$output" = 'm v=1 5000000000' ]
@@ -345,8 +357,7 @@ is_stored() {
             'd {"2023-11-14":'"$rows}"; do
             document "{\"d\":${shape#* }}"
             run -2 points --rows "${shape%% *}" m.json
-            [[ $output =~ give\ --time\ ([a-z,]*) ]]
-            points --rows "${shape%% *}" --time "${BASH_REMATCH[1]}" m.json >got
+            eval "${lines[2]}" >got
             printf 'm v=%d %d000000000\n' 1 1699930800 2 1699995600 | diff - got
         done
         document "{\"h\":$rows}"

@@ -144,7 +144,7 @@ has() {
 
 @test "invalid lines are rejected as they are, and the others load" {
     objects '"v":1' '"v":1,"v":2' '"a_b":1,"a":{"b":2}' '"v":1,"fields":{"v":2}' '"":1' \
-        '"s":"\ud83dx"' '"s":"\ud83d\u0041"' '"s":"\ude00"' $'"s":"\xc0\x80"' '"v":1} "x' \
+        '"s":"\ud83dx"' '"s":"\ud83d\u0041"' '"s":"\ude00"' '"v":1} "x' \
         '"v":1}{"v":2' '"v":1e999' '"v":NaN' '"s":"open' '"tags":{"a":"\n"},"v":1' \
         "\"v\":$(printf '[%.0s' {1..32})1$(printf ']%.0s' {1..32})" \
         "\"v\":1$(printf '%4200000s' '')" '"v":2'

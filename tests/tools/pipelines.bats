@@ -96,6 +96,12 @@ END
     [ "${lines[0]}" = TIMESTAMP_NS,VARCHAR,DOUBLE,BIGINT,UBIGINT,BOOLEAN,VARCHAR ]
     [ "${lines[1]//\"/}" = \
         '2023-11-14 22:13:20.123456789,007,230.0,9007199254740993,NULL,true,0042' ]
+    duckdb -c "COPY (SELECT TIMESTAMP '2024-03-05' AS time, 1.5 AS v) TO 'it''s.parquet'"
+    run -2 tsm-ingest -b offered -f csv "it's.parquet"
+    eval "$(grep '^    duckdb' <<<"$output")"
+    [ "$(tsm-query -b offered -f line 'SELECT * FROM /./')" = "it's v=1.5 1709596800000000000" ]
+    run -2 tsm-query -f line 'SELECT * FROM /./' "it's.parquet"
+    [ "$(eval "${lines[1]}")" = "it's v=1.5 1709596800000000000" ]
 }
 
 @test "pandas: the frame loads to the same points" {

@@ -9,6 +9,8 @@
 
 #include "base/alloc.h"
 #include "format/recode.h"
+#include "table/choice.h"
+#include "table/decoding.h"
 #include "table/columns/number.h"
 #include "table/reader.h"
 #include "table/series/repeats.h"
@@ -57,7 +59,8 @@ static char *convert(const char *header, const char *rows, struct tsm_csv_option
                                        part.text, true, &context);
     do {
         if (tsm_csv_settle(csv, &part, 0, &err) != TSM_OK) {
-            tsm_buf_puts(&out, strchr(err.msg, ' ') + 1);
+            struct tsm_str message = tsm_str_of(strchr(err.msg, ' ') + 1);
+            tsm_buf_str(&out, tsm_csv_take_cause(&message));
             break;
         }
         add_points(&out, &points);
@@ -386,6 +389,35 @@ static void repeats_are_found(void **state)
     }
 }
 
+/* The line of the first byte that no table may have, or 0. It must not depend on the parts. */
+static uint64_t faulty_line(struct tsm_str text)
+{
+    struct tsm_csv_text_check whole = {0};
+    tsm_csv_check_text(&whole, text, true);
+    for (size_t step = 1; step < text.n; step++) {
+        struct tsm_csv_text_check c = {0};
+        for (size_t at = 0; at < text.n; at += step)
+            tsm_csv_check_text(&c, tsm_str(text.p + at, text.n - at < step ? text.n - at : step),
+                               at + step >= text.n);
+        assert_int_equal(c.failed, whole.failed);
+        assert_int_equal(c.lf, whole.lf);
+    }
+    return whole.failed ? whole.lf + 1 : 0;
+}
+
+static void text_is_checked_in_any_parts(void **state)
+{
+    (void)state;
+#define LINE "0123456789 0123456789 012345678\n"
+    assert_int_equal(faulty_line(TSM_STR(LINE "\xc3\xa4\n\xf0\x9f\x98\x80" LINE "\x7f")), 0);
+    assert_int_equal(faulty_line(TSM_STR(LINE "\0" LINE LINE)), 2);
+    assert_int_equal(faulty_line(TSM_STR(LINE LINE "\x80" LINE)), 3);
+    assert_int_equal(faulty_line(TSM_STR(LINE "\xe4\n" LINE)), 2);
+    assert_int_equal(faulty_line(TSM_STR("\xc0\x80" LINE)), 1);
+    assert_int_equal(faulty_line(TSM_STR(LINE "\xf0\x9f\x98")), 2);
+#undef LINE
+}
+
 static void utf16_may_be_cut_anywhere(void **state)
 {
     (void)state;
@@ -413,6 +445,7 @@ int main(void)
         cmocka_unit_test(decimal_marks_come_from_the_column),
         cmocka_unit_test(times_have_many_forms),
         cmocka_unit_test(repeats_are_found),
+        cmocka_unit_test(text_is_checked_in_any_parts),
         cmocka_unit_test(utf16_may_be_cut_anywhere),
         cmocka_unit_test(types_come_from_the_options),
         cmocka_unit_test(times_have_units_or_dates),

@@ -407,6 +407,8 @@ static int write_points(struct load *l, struct batch *b, size_t from, size_t to,
                    "a point between \"# DDL\" and \"# DML\"");
     if (l->statements)
         part.n = 0;
+    if (l->opt->csv_options.encoding && !b->piece.csv)
+        tsm_csv_reject_undecoded(&part, add_reject, b);
     if (l->opt->limit_strings)
         tsm_points_limit_strings(&part, add_reject, b);
     if (b->piece.csv)

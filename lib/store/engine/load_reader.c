@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/time.h"
+#include "table/choice.h"
 #include "base/banned.h"
 
 enum {
@@ -128,22 +129,43 @@ static bool wait_for_text(const struct tsm_load_reader *r, int ms)
     return n > 0 || (n < 0 && errno != EINTR);
 }
 
-/* Turns what has come behind `from` into UTF-8, if the file begins like UTF-16. */
-static void narrow_text(struct tsm_load_reader *r, struct tsm_buf *text, size_t from, bool eof)
+static int refuse_format(struct tsm_load_reader *r, struct tsm_str head)
+{
+    const struct tsm_str name = r->stem.n ? r->stem : TSM_STR("NAME");
+    const char *dot = memchr(name.p + 1, '.', name.n - 1);
+    const struct tsm_str stem = tsm_str(name.p, dot ? (size_t)(dot - name.p) : name.n);
+    struct tsm_buf options = {0};
+    if (!r->opt->database.n)
+        tsm_csv_add_option(&options, "database", stem);
+    if (!r->opt->csv_options.measurement.n)
+        tsm_csv_add_option(&options, "measurement", stem);
+    int rc = tsm_csv_refuse_format(head, r->file->name, tsm_buf_cstr(&options), &r->refusal);
+    tsm_buf_release(&options);
+    return rc;
+}
+
+/* Turns the bytes behind `from` into UTF-8. Those of a known binary format are dropped. */
+static void decode(struct tsm_load_reader *r, struct tsm_buf *text, size_t from, bool eof)
 {
     struct tsm_str fresh = tsm_str(text->len > from ? (char *)text->data + from : "",
                                    text->len - from);
-    if (r->text == 0 && !r->json.opt && !r->wide.open && fresh.n) {
-        const char *given = r->opt->csv_options.encoding, *wide = tsm_utf16_of(fresh);
-        if (!wide && r->before_header && given && strncasecmp(given, "UTF-16", 6) == 0 &&
-            memchr(fresh.p, 0, fresh.n))
-            wide = given;
-        r->layout.wide = wide && tsm_recoder_open(&r->wide, wide) ? wide : NULL;
-    }
-    if (!r->wide.open)
+    if (r->refusal.code || (!r->begun && fresh.n && refuse_format(r, fresh) != TSM_OK)) {
+        text->len = from;
         return;
-    text->len = from; /* the recoder copies it first */
-    tsm_recode(&r->wide, fresh, eof, text);
+    }
+    r->begun |= fresh.n > 0;
+    if (r->recoder.open) {
+        text->len = from;
+        tsm_recode(&r->recoder, fresh, eof, text);
+        fresh = tsm_str(text->len > from ? (char *)text->data + from : "", text->len - from);
+    }
+    if (r->before_header)
+        tsm_csv_check_text(&r->check, fresh, eof);
+}
+
+static int refuse_text(const struct tsm_load_reader *r, struct tsm_err *err)
+{
+    return tsm_csv_refuse_text(&r->check, r->file->name, r->opt->csv_options.encoding, err);
 }
 
 static void replace_cr(struct tsm_buf *text, size_t from)
@@ -181,7 +203,11 @@ static int read_text(struct tsm_load_reader *r, struct tsm_buf *text, size_t max
     r->fresh = false;
     int rc = *active ? tsm_input_read(r->input, text, max, eof, err)
                      : tsm_input_drain(r->input, text, max, err);
-    narrow_text(r, text, before, *eof);
+    decode(r, text, before, *eof);
+    if (r->refusal.code) {
+        *eof = false;
+        return tsm_err_set(err, r->refusal.code, "%s", r->refusal.msg);
+    }
     *active |= text->len > before;
     return rc;
 }
@@ -197,7 +223,7 @@ static int read_json(struct tsm_load_reader *r, struct tsm_buf *text, size_t max
                                         : TSM_OK;
     int rc = tsm_json_input_read(in, text, max, read == TSM_OK ? err : NULL);
     *eof = in->hungry && in->ended;
-    if (in->hungry && in->plain)
+    if (in->hungry && in->plain && !r->before_header) /* begin_csv() needs its findings */
         tsm_json_input_release(in);
     return read == TSM_OK ? rc : read;
 }
@@ -253,9 +279,11 @@ static void drop_text(struct tsm_buf *text, size_t n)
 
 /* ---- going on where an earlier run ended ----------------------------------------------------- */
 
+/* Offsets count converted text, so they hold only for one encoding. */
 static uint64_t digest_head(const struct tsm_load_reader *r, uint64_t text)
 {
-    return tsm_hash(tsm_str((const char *)r->head, text < r->nhead ? (size_t)text : r->nhead));
+    return tsm_hash(tsm_str((const char *)r->head, text < r->nhead ? (size_t)text : r->nhead)) ^
+           (r->recoder.open ? tsm_hash(tsm_str_of(r->opt->csv_options.encoding)) : 0);
 }
 
 static void warn_replaced(struct tsm_load_reader *r)
@@ -303,7 +331,7 @@ static int pass_over(struct tsm_load_reader *r, uint64_t offset, bool *all, stru
     int rc = TSM_OK;
     drop_text(&r->carry, n);
     *all = true;
-    while ((r->wide.open || r->json.opt) && r->text < offset && rc == TSM_OK && *all &&
+    while ((r->recoder.open || r->json.opt) && r->text < offset && rc == TSM_OK && *all &&
            !want_stop(r)) {
         bool eof;
         rc = read_more(r, &r->carry, r->piece, &eof, err);
@@ -414,8 +442,8 @@ static struct tsm_csv_rest rest_of_file(const struct tsm_load_reader *r, struct 
 {
     char end[256];
     struct tsm_fs_stat st;
-    if (!r->regular || sample.n < sizeof end || r->fs->fstat(r->fs->ctx, r->fd, &st) != 0 ||
-        st.size <= sample.n ||
+    if (!r->regular || r->recoder.open || sample.n < sizeof end ||
+        r->fs->fstat(r->fs->ctx, r->fd, &st) != 0 || st.size <= sample.n ||
         pread(r->fd, end, sizeof end, (off_t)(sample.n - sizeof end)) != sizeof end ||
         memcmp(end, sample.p + sample.n - sizeof end, sizeof end) != 0)
         return (struct tsm_csv_rest){0};
@@ -449,6 +477,8 @@ static int begin_csv(struct tsm_load_reader *r, struct tsm_str text, bool comple
         .now = now - now % r->opt->unit,
         .live = !r->regular && (r->layout.json || !is_patient(r)),
         .document = r->json.converted,
+        .rows = tsm_arena_str(&r->arena, tsm_buf_view(&r->json.found.rows)),
+        .remarks = tsm_json_input_remarks(&r->json, &r->arena),
         .collected = !r->regular && is_patient(r),
         .memory = r->opt->memory / 2,
         .rest = rest_of_file(r, tsm_str(text.p, n + rows.n)),
@@ -489,6 +519,8 @@ static int read_header(struct tsm_load_reader *r, struct tsm_err *err)
         r->before_header = false;
         return go_on(r, err);
     }
+    if (r->check.failed)
+        return refuse_text(r, err);
     if (r->file->format == TSM_LOAD_JSONL) {
         r->layout.json = true;
         r->before_header = false;
@@ -511,6 +543,9 @@ static int read_header(struct tsm_load_reader *r, struct tsm_err *err)
         return read;
     if (rc != TSM_OK && rc != TSM_EBUSY)
         return tsm_err_set(err, rc, "%s: %s", r->file->name, cause.msg);
+    if (rc == TSM_OK && r->recoder.open && !r->opt->csv_options.columns.n &&
+        tsm_csv_after_mark(text).n && !memchr(text.p, '\n', text.n))
+        return tsm_csv_refuse_endless(r->file->name, r->opt->csv_options.encoding, err);
     r->before_header = false;
     if (rc == TSM_OK && (r->layout.rows > r->layout.header || r->opt->csv_options.columns.n))
         return begin_csv(r, text, complete, err); /* a fault of reading comes again */
@@ -542,12 +577,16 @@ static int recognize(struct tsm_load_reader *r, struct tsm_err *err)
     const bool like = opens && inner.n && strchr(*text.p == '{' ? "\"" : "{[]", *inner.p);
     /* A cut line of JSON can pass for line protocol, but no measurement begins like that. */
     const bool json = opt->jsonl || (named && like) || ((named || like) && !has_line_protocol(all));
+    if (r->refusal.code)
+        return read;
     r->unrecognized = false;
     r->fresh = true;
     r->before_header = json;
     f->format = json ? TSM_LOAD_JSONL : TSM_LOAD_LINE;
     if (r->stopped && opt->checkpoint)
         tsm_buf_reset(&r->carry);
+    if (!json && opt->csv_options.unless_json && r->check.failed)
+        return refuse_text(r, err);
     if (!json && opt->csv_options.unless_json)
         return read != TSM_OK ? read
                               : tsm_err_set(err, TSM_EUSAGE, "%s", opt->csv_options.unless_json);
@@ -595,10 +634,16 @@ static int open_next(struct tsm_load_reader *r, bool *opened, struct tsm_err *er
     r->files = r->file = f;
     f->format = tsm_load_format_of(r->opt, path, &r->stem);
     r->before_header = f->format != TSM_LOAD_LINE;
-    r->layout = (struct tsm_csv_layout){.most = r->opt->memory / COLUMN_BYTES};
+    r->layout = (struct tsm_csv_layout){.cr = r->opt->csv_options.line_end == '\r',
+                                        .most = r->opt->memory / COLUMN_BYTES};
     r->text = r->whole = r->nhead = 0;
     if (!r->stem.n && r->opt->pipe_measurement.n)
         r->stem = r->opt->pipe_measurement;
+    r->check = (struct tsm_csv_text_check){0};
+    r->begun = r->judged = false;
+    const char *encoding = r->opt->csv_options.encoding;
+    if (encoding && !tsm_recoder_open(&r->recoder, encoding))
+        return tsm_err_sys(err, errno, "%s: convert from %s", name, encoding);
     r->from = (struct tsm_checkpoint_place){0};
     r->unrecognized = f->format == TSM_LOAD_JSONL ||
                       (f->format == TSM_LOAD_LINE && r->opt->csv_by_name);
@@ -628,7 +673,7 @@ static void close_current(struct tsm_load_reader *r)
     r->fd = -1;
     r->skipping = false;
     tsm_json_input_release(&r->json);
-    tsm_recoder_release(&r->wide);
+    tsm_recoder_release(&r->recoder);
     tsm_buf_reset(&r->carry);
 }
 
@@ -641,6 +686,18 @@ static void skip_line(struct tsm_load_reader *r, struct tsm_buf *text)
         memmove(text->data, text->data + n, text->len - n);
     text->len -= n;
     r->skipping = !newline;
+}
+
+/* Refuses a binary file by its first lines. A resumed file has passed this before. */
+static int judge_lines(struct tsm_load_reader *r, struct tsm_buf *text, struct tsm_err *err)
+{
+    if (r->judged || r->file->csv || r->from.offset || !text->len)
+        return TSM_OK;
+    r->judged = true;
+    int rc = tsm_csv_judge_lines(tsm_buf_view(text), r->file->name, r->opt->csv_options.encoding,
+                                 err);
+    text->len = rc == TSM_OK ? text->len : 0;
+    return rc;
 }
 
 /* Fills p from the current file; *end when that is at its end. */
@@ -678,10 +735,10 @@ static int fill(struct tsm_load_reader *r, struct tsm_load_piece *p, bool *end, 
             return rc;
         }
         if (text->len > r->longest) {
-            p->too_long = true;
-            r->skipping = true;
+            rc = judge_lines(r, text, err);
+            p->too_long = r->skipping = rc == TSM_OK;
             text->len = 0;
-            return TSM_OK;
+            return rc;
         }
     }
 }
@@ -731,6 +788,8 @@ void tsm_load_reader_next(struct tsm_load_reader *r, struct tsm_load_piece *p)
         return;
     }
     p->code = fill(r, p, &end, &p->err);
+    const int judged = judge_lines(r, &p->text, &p->err);
+    p->code = judged == TSM_OK ? p->code : judged;
     if (r->opt->checkpoint)
         note_place(r, p, end);
     p->now = tsm_now();
@@ -744,7 +803,7 @@ void tsm_load_reader_release(struct tsm_load_reader *r)
     tsm_input_close(r->input);
     for (struct tsm_load_file *f = r->files; f; f = f->next)
         tsm_csv_close(f->csv);
-    tsm_recoder_release(&r->wide);
+    tsm_recoder_release(&r->recoder);
     tsm_csv_repeats_release(&r->samples);
     tsm_csv_repeats_release(&r->run.seen);
     tsm_free(r->run.times);

@@ -6,6 +6,7 @@
 #include "format/recode.h"
 #include "store/disk/checkpoint.h"
 #include "store/engine/load.h"
+#include "table/decoding.h"
 #include "table/json/input.h"
 
 /* An input file; it lives as long as the reader. */
@@ -36,7 +37,10 @@ struct tsm_load_reader {
     bool before_header;                /* the header of a CSV file has not been read yet */
     struct tsm_csv_layout layout;      /* of a CSV file; zeroed for line protocol */
     struct tsm_str stem;               /* of the file's name */
-    struct tsm_recoder wide;           /* of UTF-16; the text is what it gives */
+    struct tsm_recoder recoder;        /* open if an encoding is given; the text is what it gives */
+    struct tsm_csv_text_check check;   /* of the text up to the end of a table's sample */
+    bool begun, judged;                /* bytes have come; so have whole lines of line protocol */
+    struct tsm_err refusal;            /* of a binary file; code 0: none */
     struct tsm_str csv_database;       /* where CSV goes */
     struct tsm_csv_known known;        /* of that; only for the thread that writes */
     struct tsm_csv_repeats samples;    /* of the CSV files so far; the same */

@@ -1,6 +1,10 @@
 /* table/csv/header.c: makes the columns of a table, from its header and the annotations above
  * it. */
+#include <inttypes.h>
+
 #include "base/alloc.h"
+#include "base/utf8.h"
+#include "table/decoding.h"
 #include "table/table.h"
 #include "base/banned.h"
 
@@ -96,8 +100,7 @@ static const struct tsm_str *fill_gap(struct tsm_csv *csv, struct tsm_csv_table 
     struct tsm_str *all = tsm_arena_alloc(&t->arena, ++t->ncolumns * sizeof *all);
     for (size_t i = 0; i < t->ncolumns; i++)
         all[i] = i == gap ? name : names[i - (i > gap)];
-    tsm_csv_tell(csv, TSM_CSV_HINT, 0, "the header is taken to lack the name of column %zu",
-                 gap + 1);
+    t->gap = gap + 1;
     return all;
 }
 
@@ -120,10 +123,9 @@ static bool enter_name(struct tsm_csv_table *t, size_t i)
 
 /* The second "power" becomes "power_2". But a second time may begin another table beside the first:
  * it keeps its name, and roles.c refuses to read it. */
-static void rename_repeated(struct tsm_csv *csv, struct tsm_csv_table *t)
+static void rename_repeated(struct tsm_csv_table *t)
 {
     size_t *repeats = tsm_arena_calloc(&t->arena, t->ncolumns * sizeof *repeats);
-    bool told = csv->opt->fields.n > 0;
     for (size_t i = 0; i < t->ncolumns; i++) {
         struct tsm_csv_column *c = &t->columns[i];
         const struct tsm_str name = c->name;
@@ -135,10 +137,6 @@ static void rename_repeated(struct tsm_csv *csv, struct tsm_csv_table *t)
             c->name = tsm_str_of(
                 tsm_arena_printf(&t->arena, "%.*s_%zu", (int)name.n, name.p, ++repeats[first] + 1));
         while (!enter_name(t, i));
-        if (!told)
-            tsm_csv_tell(csv, TSM_CSV_HINT, 0, "repeated names get a number: column %zu is '%.*s'",
-                         i + 1, TSM_CSV_SHOWN(c->name));
-        told = true;
     }
 }
 
@@ -152,7 +150,7 @@ static void enter_names(struct tsm_csv *csv, struct tsm_csv_table *t)
         enter_name(t, i);
     }
     if (!csv->opt->columns.n)
-        rename_repeated(csv, t);
+        rename_repeated(t);
 }
 
 /* An option that has the whole name shows that no type is meant. */
@@ -170,9 +168,6 @@ static void make_columns(struct tsm_csv *csv, struct tsm_csv_table *t, const str
     for (size_t i = 0; i < n; i++)
         t->nneeded = names[i].n ? i + 1 : t->nneeded;
     tsm_csv_measure_rows(csv, t, rows);
-    if (t->fills && !csv->opt->short_rows)
-        tsm_csv_tell(csv, TSM_CSV_HINT, 0,
-                     "some rows are shorter than the header: their last cells are taken for empty");
     t->ncolumns = t->width;
     t->columns = tsm_arena_calloc(&t->arena, (t->width + spare) * sizeof *t->columns);
     for (size_t i = 0; i < t->width; i++) {
@@ -197,15 +192,11 @@ static bool next_annotation(const struct tsm_csv_table *t, struct tsm_str *text,
     return false;
 }
 
-static int read_columns(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_csv_scan *s,
-                        struct tsm_str before, struct tsm_str rows, struct tsm_err *err)
+static int read_columns(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str before,
+                        struct tsm_str rows, struct tsm_err *err)
 {
     struct tsm_str record = t->header;
     size_t spare = 0, n;
-    if (!tsm_csv_scan_decode(s, &record))
-        return tsm_err_set(err, TSM_EUSAGE,
-                           "csv: the header is not %s: name the encoding by --encoding%s",
-                           t->encoding ? t->encoding : "UTF-8", t->encoding ? "" : " WINDOWS-1252");
     const struct tsm_str *names = csv->opt->columns.n ? names_of_option(t, csv->opt->columns)
                                                       : names_of_header(csv, t, record);
     for (struct tsm_str text = before; next_annotation(t, &text, &record);)
@@ -218,8 +209,6 @@ static int read_columns(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
                            "--skip the header");
     make_columns(csv, t, fill_gap(csv, t, names, rows), rows, spare);
     while (next_annotation(t, &before, &record)) {
-        if (!tsm_csv_scan_decode(s, &record))
-            continue;
         struct tsm_str *cells = tsm_csv_split_all(&t->shape, record, false, &t->arena, &n);
         if (cells && n)
             tsm_csv_take_annotation(t, cells, n);
@@ -238,27 +227,51 @@ static bool has(const struct tsm_csv_table *t, const char *name)
 int tsm_csv_read_header(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str text,
                         size_t at, struct tsm_str rows, struct tsm_err *err)
 {
-    struct tsm_csv_scan s = {.table = t, .arena = &t->arena};
     uint32_t lines;
+    if (tsm_utf8_text_length(text) < text.n) /* a further header, beyond the sample */
+        return tsm_err_set(err, TSM_EUSAGE, "csv: the header has " TSM_CSV_UNDECODED);
     text = tsm_arena_str(&t->arena, text);
     t->text = tsm_str(text.p, text.n - (text.n && text.p[text.n - 1] == '\n'));
     struct tsm_str rest = tsm_str(text.p + at, text.n - at);
     struct tsm_str before = tsm_csv_after_mark(tsm_str(text.p, at));
     t->header = tsm_csv_after_mark(tsm_csv_take_record(&t->shape, &rest, &lines));
     t->trim = csv->opt->trim == 'y';
-    int rc = read_columns(csv, t, &s, before, rows, err);
+    int rc = read_columns(csv, t, before, rows, err);
     if (rc == TSM_OK && has(t, "_time") &&
         ((has(t, "_field") && has(t, "_value")) || (has(t, "result") && has(t, "table"))))
         t->maker = TSM_CSV_FLUX;
-    tsm_csv_scan_end(&s);
     return rc;
+}
+
+static void remark_on_lines(struct tsm_csv *csv, const char *what, uint64_t first, uint64_t last)
+{
+    if (first == last)
+        tsm_csv_tell(csv, TSM_CSV_REMARK, 0, "%s passed over: line %" PRIu64, what, first);
+    else if (first < last)
+        tsm_csv_tell(csv, TSM_CSV_REMARK, 0, "%s passed over: lines %" PRIu64 " to %" PRIu64, what,
+                     first, last);
+}
+
+void tsm_csv_remark_on_header(struct tsm_csv *csv)
+{
+    const struct tsm_csv_layout *l = &csv->layout;
+    const struct tsm_csv_table *t = csv->table;
+    uint64_t below = l->skip + 2;
+    for (size_t i = 0; i < t->header.n; i++)
+        below += t->header.p[i] == '\n';
+    if (!csv->opt->has_skip && !t->maker)
+        remark_on_lines(csv, "the preamble is", 1, l->skip);
+    if (l->units)
+        remark_on_lines(csv, "the words below the header are", below, l->lines);
+    if (t->gap)
+        tsm_csv_tell(csv, TSM_CSV_REMARK, 0, "the header has no name for column %zu", t->gap);
 }
 
 struct tsm_csv_table *tsm_csv_table_new(const struct tsm_csv_layout *layout)
 {
     struct tsm_csv_table *t = tsm_calloc(1, sizeof *t);
     t->shape = layout->shape;
-    t->encoding = layout->encoding;
+    t->unchecked = layout->json;
     t->time = t->zone_column = t->measurement_column = TSM_CSV_NO_COLUMN;
     t->tags_column = t->name_column = t->value_column = TSM_CSV_NO_COLUMN;
     return t;

@@ -5,11 +5,8 @@
  */
 #include "table/csv/layout.h"
 
-#include <iconv.h>
-#include <strings.h>
-
 #include "base/alloc.h"
-#include "base/utf8.h"
+#include "table/choice.h"
 #include "table/columns/number.h"
 #include "table/time/time_sample.h"
 #include "base/banned.h"
@@ -54,7 +51,7 @@ struct survey {
     bool headerless; /* the rows have dates, and nothing above them names their columns */
 };
 
-/* ---- line ends and encodings ----------------------------------------------------------------- */
+/* ---- line ends ------------------------------------------------------------------------------- */
 
 char tsm_csv_line_end(struct tsm_str text, bool complete)
 {
@@ -74,43 +71,6 @@ char tsm_csv_line_end(struct tsm_str text, bool complete)
         i = next - 1;
     }
     return (char)(!complete ? '\0' : any && !memchr(text.p, '\n', text.n) ? '\r' : '\n');
-}
-
-/* Western text has its accents among plain letters. Other alphabets fill whole words. */
-static bool is_western(struct tsm_str text)
-{
-    size_t run = 0, high = 0, crowded = 0;
-    for (size_t i = 0; i < text.n; i++) {
-        uint8_t c = (uint8_t)text.p[i];
-        if (c == 0x81 || c == 0x8d || c == 0x8f || c == 0x90 || c == 0x9d)
-            return false;
-        run = c >= 0x80 ? run + 1 : 0;
-        high += run > 0;
-        crowded += run >= 3;
-    }
-    return crowded * 8 <= high;
-}
-
-/* A file of UTF-8 with some damaged rows stays that. */
-static int find_encoding(struct tsm_str text, const char **encoding, struct tsm_err *err)
-{
-    size_t sound = 0, wrong = 0;
-    if (tsm_csv_after_mark(text).n < text.n)
-        return TSM_OK;
-    for (size_t i = 0, n; i < text.n; i += n ? n : 1) {
-        n = (uint8_t)text.p[i] < 0x80 ? 1
-                                      : tsm_utf8_length((const uint8_t *)text.p + i, text.n - i);
-        sound += n > 1;
-        wrong += n == 0;
-    }
-    if (wrong <= sound)
-        return TSM_OK;
-    *encoding = "WINDOWS-1252";
-    if (is_western(text))
-        return TSM_OK;
-    return tsm_err_set(err, TSM_EUSAGE,
-                       "csv: the text is neither UTF-8 nor Windows-1252: name its encoding, as "
-                       "--encoding WINDOWS-1251, SHIFT_JIS or GBK");
 }
 
 /* ---- records --------------------------------------------------------------------------------- */
@@ -642,8 +602,6 @@ static void take_header(const struct survey *s, struct tsm_str text, size_t offs
     layout->lines = none ? line : last->line + last->lines;
     layout->excel = tsm_csv_after_mark(text).n < text.n && layout->rows >= 2 &&
                     memcmp(text.p + layout->rows - 2, "\r\n", 2) == 0;
-    for (size_t i = 0; i < s->header; i++)
-        layout->titles |= !s->looks[i].comment;
     take_shape(s, layout);
 }
 
@@ -724,83 +682,70 @@ static int refuse_headerless(const struct survey *s, struct tsm_str text, struct
         tsm_csv_suggest_time(a, b && next >= n ? b : a, n < NAMES ? n : NAMES, l->date, l->number,
                              names);
     if (l->line)
-        tsm_buf_printf(&list, "--skip %llu ", (unsigned long long)l->line);
+        tsm_buf_printf(&list, " --skip %llu", (unsigned long long)l->line);
     for (size_t i = 0; i < NAMES && (i < widest || i < l->filled); i++)
-        tsm_buf_printf(&list, "%s%s", i ? "," : "--columns ",
+        tsm_buf_printf(&list, "%s%s", i ? "," : " --columns ",
                        names[i] ? names[i] : tsm_arena_printf(&arena, "c%zu", i + 1));
-    int rc = tsm_err_set(err, TSM_EUSAGE,
-                         "csv: there is no header above the rows (if there is one, --skip says "
-                         "where): name the columns, as %s%s",
-                         tsm_buf_cstr(&list), widest > NAMES ? " --long-rows keep" : "");
+    tsm_buf_puts(&list, widest > NAMES ? " --long-rows keep" : "");
+    const char *cause = tsm_arena_printf(&arena, "line %llu is the first row (choose better names)",
+                                         (unsigned long long)l->line + 1);
+    struct tsm_buf message = {0};
+    tsm_buf_puts(&message,
+                 "csv: there is no header above the rows; if there is one, --skip says where");
+    tsm_csv_add_choice(&message, cause, tsm_buf_cstr(&list));
+    tsm_err_set(err, TSM_EUSAGE, "%s", tsm_buf_cstr(&message));
+    tsm_buf_release(&message);
     tsm_buf_release(&list);
     tsm_arena_release(&arena);
-    return rc;
+    return TSM_EUSAGE;
 }
 
-/* ---- the options ----------------------------------------------------------------------------- */
-
-/* A name of the options as the file writes it. */
-static struct tsm_str as_written(struct tsm_str name, const char *encoding, struct tsm_buf *out)
+static int refuse_second(const struct survey *s, struct tsm_err *err)
 {
-    iconv_t cd = iconv_open(encoding, "UTF-8");
-    char *in = (char *)name.p, *to = (char *)tsm_buf_room(out, 4 * name.n + 1);
-    size_t left = name.n, room = 4 * name.n;
-    if ((intptr_t)cd == -1)
-        return name;
-    size_t rc = iconv(cd, &in, &left, &to, &room);
-    iconv_close(cd);
-    return rc == (size_t)-1 ? name : tsm_str((const char *)out->data, 4 * name.n - room);
+    struct tsm_buf message = {0}, skip = {0};
+    tsm_buf_printf(&message, "csv: there are rows above the header, from line %llu on",
+                   (unsigned long long)s->looks[s->body].line + 1);
+    tsm_buf_printf(&skip, " --skip %llu", (unsigned long long)s->looks[s->header].line);
+    tsm_csv_add_choice(&message, "you load them from a file of their own, or do not want them",
+                       tsm_buf_cstr(&skip));
+    tsm_err_set(err, TSM_EUSAGE, "%s", tsm_buf_cstr(&message));
+    tsm_buf_release(&message);
+    tsm_buf_release(&skip);
+    return TSM_EUSAGE;
 }
 
-/* UTF-16 has become UTF-8 before it comes here, and in a file of rejected rows. */
-static bool is_unicode(const char *encoding)
-{
-    return encoding &&
-           (strcasecmp(encoding, "UTF-8") == 0 || strncasecmp(encoding, "UTF-16", 6) == 0);
-}
+/* ---- the layout ------------------------------------------------------------------------------ */
 
-int tsm_csv_find_layout(const struct tsm_csv_options *given, struct tsm_str text, bool complete,
+int tsm_csv_find_layout(const struct tsm_csv_options *opt, struct tsm_str text, bool complete,
                         struct tsm_csv_layout *layout, struct tsm_err *err)
 {
-    struct tsm_csv_options opt = *given;
-    struct tsm_buf name = {0};
-    char separators[] = {',', ';', '\t', '|', TSM_CSV_BLANKS, '\0'}, separator = opt.separator;
+    int rc = TSM_OK;
+    char separators[] = {',', ';', '\t', '|', TSM_CSV_BLANKS, '\0'}, separator = opt->separator;
     size_t offset;
     uint64_t line;
-    if (!pass_preface(&opt, text, &offset, &line, &separator) && !complete)
+    if (!pass_preface(opt, text, &offset, &line, &separator) && !complete)
         return TSM_EBUSY;
-    layout->encoding = layout->wide || is_unicode(opt.encoding) ? NULL : opt.encoding;
-    int rc = layout->wide || opt.encoding ? TSM_OK : find_encoding(text, &layout->encoding, err);
-    if (rc != TSM_OK)
-        return rc;
-    if (layout->encoding && opt.time.n)
-        opt.time = as_written(opt.time, layout->encoding, &name);
     if (separator) {
         separators[0] = separator;
         separators[1] = '\0';
     }
     struct survey *best = tsm_alloc(sizeof *best);
-    *best = (struct survey){.opt = &opt, .shape.most = layout->most};
+    *best = (struct survey){.opt = opt, .shape.most = layout->most};
     survey_all(best, separators, text, offset, line);
     bool waits = lacks_rows(best) && !pass_preamble(best, separators, text) &&
                  text.n >= LONG_TEXT &&
-                 (!is_table(best) || (best->looks[best->header].values && !opt.time.n));
+                 (!is_table(best) || (best->looks[best->header].values && !opt->time.n));
     check_for_dates(best, text);
-    if (best->crowded && !opt.columns.n && best->crowded <= best->looks[best->header].end)
+    if (best->crowded && !opt->columns.n && best->crowded <= best->looks[best->header].end)
         rc = tsm_csv_refuse_width(layout->most, err);
     else if (!complete && (waits || !is_settled(best)))
         rc = TSM_EBUSY;
     else if (best->second)
-        rc = tsm_err_set(err, TSM_EUSAGE,
-                         "csv: there are rows above the header, from line %llu on: load them from "
-                         "a file of their own, and pass over them here by --skip %llu",
-                         (unsigned long long)best->looks[best->body].line + 1,
-                         (unsigned long long)best->looks[best->header].line);
+        rc = refuse_second(best, err);
     else if (best->headerless)
         rc = refuse_headerless(best, text, err);
     else
         take_header(best, text, offset, line, layout);
     tsm_free(best);
-    tsm_buf_release(&name);
     return rc;
 }

@@ -1,5 +1,4 @@
-/* table/csv/layout.h: finds how a file is written: encoding, line end, separator, and the
- * header. */
+/* table/csv/layout.h: finds how a file is written: line end, separator, and the header. */
 #ifndef TSM_TABLE_CSV_LAYOUT_H
 #define TSM_TABLE_CSV_LAYOUT_H
 
@@ -9,16 +8,13 @@
 
 struct tsm_csv_layout {
     /* What the reader of the file has converted; the caller sets them. */
-    const char *wide; /* UTF-16; NULL: none */
-    bool cr;          /* line ends */
-    size_t most;      /* columns that there is memory for; 0: any number */
-    bool json;        /* true for JSON lines, which leave the following members zero */
+    bool cr;     /* line ends */
+    size_t most; /* columns that there is memory for; 0: any number */
+    bool json;   /* true for JSON lines, which leave the following members zero */
 
-    const char *encoding; /* of the text; NULL: UTF-8 */
     struct tsm_csv_shape shape;
     bool excel;     /* it begins with a byte order mark, and lines end in CR LF */
     uint64_t skip;  /* lines before the header */
-    bool titles;    /* some of them are no comments, and no option has named them */
     bool units;     /* lines of words below the header count as part of it */
     uint64_t lines; /* up to the end of the header */
     size_t header;  /* offset of the header's record */

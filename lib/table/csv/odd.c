@@ -39,7 +39,7 @@ static enum tsm_csv_odd kind_of_text(struct tsm_str text)
         uint8_t c = (uint8_t)text.p[i];
         letters += c >= 0x80 || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z');
         digits += c >= '0' && c <= '9';
-        rules += c == '-' || c == '=' || c == '*' || c == '_';
+        rules += c == '-' || c == '=' || c == '*' || c == '_' || c == '`';
     }
     if (!letters && !digits && (rules >= 3 || tsm_str_eq(text, TSM_STR("\x1a"))))
         return TSM_CSV_NOTE;
@@ -213,6 +213,33 @@ void tsm_csv_measure_rows(const struct tsm_csv *csv, struct tsm_csv_table *t, st
 
 /* ---- at the end ------------------------------------------------------------------------------ */
 
+void tsm_csv_add_odd_lines(struct tsm_csv *csv, const struct tsm_csv_odd_lines *odds, uint64_t line)
+{
+    for (size_t kind = 0; kind < TSM_CSV_ODD_KINDS; kind++) {
+        const struct tsm_csv_odd_lines *more = &odds[kind];
+        struct tsm_csv_odd_lines *all = &csv->odd[kind];
+        for (uint64_t i = 0; i < more->passed && all->passed + i < TSM_CSV_ODD_SHOWN; i++)
+            all->lines[all->passed + i] = line + more->lines[i];
+        all->passed += more->passed;
+        all->rejected += more->rejected;
+        if (!all->first && more->first)
+            all->first = line + more->first;
+    }
+}
+
+static void remark_on_passed(struct tsm_csv *csv, const struct tsm_csv_odd_lines *odd,
+                             const char *what)
+{
+    struct tsm_buf list = {0};
+    for (uint64_t i = 0; i < odd->passed && i < TSM_CSV_ODD_SHOWN; i++)
+        tsm_buf_printf(&list, "%s %" PRIu64, i ? "," : "", odd->lines[i]);
+    if (odd->passed > TSM_CSV_ODD_SHOWN)
+        tsm_buf_printf(&list, " and %" PRIu64 " more", odd->passed - TSM_CSV_ODD_SHOWN);
+    tsm_csv_tell(csv, TSM_CSV_REMARK, 0, "%s are passed over: line%s%s", what,
+                 odd->passed > 1 ? "s" : "", tsm_buf_cstr(&list));
+    tsm_buf_release(&list);
+}
+
 void tsm_csv_report_odd_lines(struct tsm_csv *csv)
 {
     static const char *const texts[TSM_CSV_ODD_KINDS][2] = {
@@ -239,8 +266,7 @@ void tsm_csv_report_odd_lines(struct tsm_csv *csv)
             remedy = "if names have blanks, give others by --columns; if it is the last cells that "
                      "are missing, give --short-rows keep";
         if (odd->passed)
-            tsm_csv_tell(csv, csv->opt->skip_rows ? TSM_CSV_HINT : TSM_CSV_LOSS, odd->first,
-                         "%s are passed over (%" PRIu64 " in all)", texts[kind][0], odd->passed);
+            remark_on_passed(csv, odd, texts[kind][0]);
         if (odd->rejected)
             tsm_csv_tell(csv, TSM_CSV_HINT, odd->first,
                          "%s are not stored (%" PRIu64 " in all); %s", texts[kind][0],

@@ -2,6 +2,7 @@
 #include "base/alloc.h"
 #include "base/utf8.h"
 #include "table/columns/number.h"
+#include "table/decoding.h"
 #include "table/table.h"
 #include "base/banned.h"
 
@@ -27,7 +28,7 @@ struct tsm_str tsm_csv_unguard(struct tsm_str text)
 void tsm_csv_scan_begin(struct tsm_csv_scan *s, const struct tsm_csv_table *t, struct tsm_str text,
                         struct tsm_arena *a)
 {
-    *s = (struct tsm_csv_scan){.table = t, .rest = text, .arena = a};
+    *s = (struct tsm_csv_scan){.table = t, .rest = text, .sound = text.p, .arena = a};
     s->cells = tsm_alloc(t->ncolumns * sizeof *s->cells);
 }
 
@@ -37,34 +38,19 @@ void tsm_csv_scan_end(struct tsm_csv_scan *s)
     tsm_buf_release(&s->cause);
     tsm_buf_release(&s->text);
     tsm_buf_release(&s->key);
-    tsm_recoder_release(&s->recoder);
 }
 
-static bool is_ascii(struct tsm_str s)
+/* Whether the record that was just taken is UTF-8 without NUL. One check covers many rows, but not
+ * all the rest, as most scans end early. */
+static bool is_sound(struct tsm_csv_scan *s)
 {
-    uint64_t all = 0, word;
-    size_t i = 0;
-    for (; i + sizeof word <= s.n; i += sizeof word) {
-        memcpy(&word, s.p + i, sizeof word);
-        all |= word;
-    }
-    for (; i < s.n; i++)
-        all |= (uint8_t)s.p[i];
-    return !(all & UINT64_C(0x8080808080808080));
-}
-
-bool tsm_csv_scan_decode(struct tsm_csv_scan *s, struct tsm_str *record)
-{
-    if (is_ascii(*record))
+    enum { AHEAD = 16 << 10 };
+    const struct tsm_str record = s->record;
+    if (record.p + record.n <= s->sound || s->table->unchecked)
         return true;
-    if (s->table->encoding) {
-        if (!s->recoder.open && !tsm_recoder_open(&s->recoder, s->table->encoding))
-            return false;
-        tsm_buf_reset(&s->text);
-        tsm_recode(&s->recoder, *record, true, &s->text);
-        *record = tsm_arena_str(s->arena, tsm_buf_view(&s->text));
-    }
-    return tsm_utf8_valid(*record);
+    const size_t n = (size_t)(s->rest.p - record.p) + (s->rest.n < AHEAD ? s->rest.n : AHEAD);
+    s->sound = record.p + tsm_utf8_text_length(tsm_str(record.p, n));
+    return record.p + record.n <= s->sound;
 }
 
 static bool fault(struct tsm_csv_scan *s, const char *what, struct tsm_str text)
@@ -159,11 +145,6 @@ static bool may_differ(struct tsm_csv_scan *s, size_t n)
 static bool read_row(struct tsm_csv_scan *s, struct tsm_str *text)
 {
     const struct tsm_csv_table *t = s->table;
-    if (!tsm_csv_scan_decode(s, text)) {
-        tsm_buf_printf(&s->cause, "not %s: name the encoding by --encoding%s",
-                       t->encoding ? t->encoding : "UTF-8", t->encoding ? "" : ", as WINDOWS-1252");
-        return false;
-    }
     size_t n = tsm_csv_split(*text, t->shape.separator, t->trim, s->arena, s->cells, t->width);
     if (n == 0)
         return fault(s, "wrong quotes: enclose the whole cell, and double each quote in it",
@@ -190,7 +171,7 @@ static bool is_blank(struct tsm_str record, char separator)
 static bool is_header(struct tsm_csv_scan *s, struct tsm_str text)
 {
     const struct tsm_csv_table *t = s->table;
-    if (t->time == TSM_CSV_NO_COLUMN || !t->header.n || !tsm_utf8_valid(text))
+    if (t->time == TSM_CSV_NO_COLUMN || !t->header.n)
         return false;
     struct tsm_str name = tsm_csv_trim(t->columns[t->time].name);
     if (!memmem(text.p, text.n, name.p, name.n))
@@ -217,8 +198,10 @@ static bool passes_over(struct tsm_csv_scan *s)
     kind = kind == TSM_CSV_ODD_KINDS ? s->odd : kind;
     if (kind != TSM_CSV_ODD_KINDS) {
         struct tsm_csv_odd_lines *odd = &s->odds[kind];
+        if (passes && odd->passed < TSM_CSV_ODD_SHOWN)
+            odd->lines[odd->passed] = s->line;
         ++*(passes ? &odd->passed : &odd->rejected);
-        odd->first = odd->first ? odd->first : s->line;
+        odd->first = odd->first || passes ? odd->first : s->line;
     }
     return passes;
 }
@@ -236,14 +219,17 @@ enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s)
         if (text.n == 0)
             continue;
         s->odd = TSM_CSV_ODD_KINDS;
-        if (!tsm_str_eq(text, t->sums) && read_row(s, &text))
+        const bool sound = is_sound(s);
+        if (sound && !tsm_str_eq(text, t->sums) && read_row(s, &text))
             return TSM_CSV_ROW;
         text = tsm_csv_after_mark(text);
         if (is_blank(text, t->shape.separator) ||
             (t->maker != TSM_CSV_FLUX && tsm_str_eq(tsm_csv_after_mark(s->record), t->header)))
             continue;
         if (!tsm_csv_is_annotation(text) && !is_header(s, text)) {
-            if (passes_over(s))
+            if (!sound)
+                tsm_buf_puts(&s->cause, TSM_CSV_UNDECODED);
+            else if (passes_over(s))
                 continue;
             return TSM_CSV_BAD;
         }

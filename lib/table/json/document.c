@@ -195,7 +195,23 @@ static bool leads_on(const struct path *p, size_t depth, node n)
            (tsm_str_eq(p->keys[depth], ANY) || tsm_str_eq(p->keys[depth], n.key));
 }
 
-static const char *rows_options(struct walk *w);
+/* Appends the path as --rows takes it. */
+static void print_path(struct tsm_buf *out, const struct path *p)
+{
+    for (size_t i = 0; i < p->n; i++) {
+        const char *quote = !p->keys[i].n || memchr(p->keys[i].p, '.', p->keys[i].n) ? "\"" : "";
+        tsm_buf_printf(out, "%s%s%.*s%s", i ? "." : "", quote, ALL(p->keys[i]), quote);
+    }
+    tsm_buf_puts(out, p->n ? "" : ".");
+}
+
+static void add_rows_option(struct tsm_buf *out, const struct path *p)
+{
+    struct tsm_buf path = {0};
+    print_path(&path, p);
+    tsm_csv_add_option(out, "rows", tsm_buf_view(&path));
+    tsm_buf_release(&path);
+}
 
 /* Without their date, times of day would be stored in 1970. */
 static void check_date(struct walk *w, node table, enum shape shape)
@@ -212,15 +228,19 @@ static void check_date(struct walk *w, node table, enum shape shape)
                                : w->day.n ? w->day
                                           : TSM_STR("date");
     const char *both = tsm_arena_printf(w->arena, "%.*s,%.*s", ALL(day), ALL(clock));
-    struct tsm_buf advice = {0};
-    tsm_buf_puts(&advice, opt->rows.n ? "" : rows_options(w));
-    tsm_csv_add_option(&advice, "time", tsm_str_of(both));
-    REFUSE(w,
-           "the times in '%.*s' have no date: if they count from 1970, say so by --precision; if "
-           "they are times of day, %s '%.*s', and give%s",
-           TSM_CSV_SHOWN(clock), keyed || w->day.n ? "check that their day is" : "add their day as",
-           TSM_CSV_SHOWN(day), tsm_buf_cstr(&advice));
-    tsm_buf_release(&advice);
+    struct tsm_buf text = {0}, options = {0};
+    tsm_buf_printf(&text, "the times in '%.*s' have no date", TSM_CSV_SHOWN(clock));
+    if (!opt->rows.n)
+        add_rows_option(&options, w->paths);
+    tsm_csv_add_option(&options, "time", tsm_str_of(both));
+    tsm_csv_add_choice(&text,
+                       tsm_arena_printf(w->arena, "they are times of day, and %s '%.*s'",
+                                        keyed || w->day.n ? "their day is" : "you add their day as",
+                                        TSM_CSV_SHOWN(day)),
+                       tsm_buf_cstr(&options));
+    tsm_csv_add_detail(&text, "If they count from 1970, name their unit by --precision.");
+    tsm_buf_release(&options);
+    tsm_json_refuse(w, &text);
 }
 
 static void write_tables(struct walk *w, node n, node parent, size_t depth, bool repeated)
@@ -308,23 +328,25 @@ static bool repeats_path(const struct walk *w, const struct path *p)
     return false;
 }
 
-/* Returns " --rows A or --rows B". */
-static const char *rows_options(struct walk *w)
+/* Refuses a document, with a choice for each of its tables. */
+static void refuse_tables(struct walk *w, node root, const char *cause, const char *when)
 {
-    w->row.len = 0;
+    struct tsm_buf text = {0}, option = {0};
+    tsm_buf_puts(&text, cause);
+    if (!w->npaths)
+        tsm_buf_puts(&text, root.kind == '[' ? ": give --time" : ": give --rows and --time");
     for (const struct path *p = w->paths; p < w->paths + w->npaths; p++) {
-        if (repeats_path(w, p))
-            continue;
-        w->jq.len = 0;
-        for (size_t i = 0; i < p->n; i++) {
-            const char *quote = !p->keys[i].n || memchr(p->keys[i].p, '.', p->keys[i].n) ? "\""
-                                                                                         : "";
-            tsm_buf_printf(&w->jq, "%s%s%.*s%s", i ? "." : "", quote, ALL(p->keys[i]), quote);
-        }
-        tsm_buf_puts(&w->row, w->row.len ? " or" : "");
-        tsm_csv_add_option(&w->row, "rows", p->n ? tsm_buf_view(&w->jq) : TSM_STR("."));
+        option.len = 0;
+        add_rows_option(&option, p);
+        if (!repeats_path(w, p))
+            tsm_csv_add_choice(&text, when, tsm_buf_cstr(&option));
     }
-    return tsm_buf_cstr(&w->row);
+    if (!w->dateless) /* jq would cut the rows off from their date */
+        tsm_csv_add_detail(&text,
+                           "To convert the longest list, and add times if it has none: jq -c '%s'",
+                           w->advice.len ? tsm_buf_cstr(&w->advice) : ".");
+    tsm_buf_release(&option);
+    tsm_json_refuse(w, &text);
 }
 
 /* Returns true if the reader of lines would give a value below n this name. */
@@ -366,10 +388,11 @@ static bool stays_point(struct walk *w, node root)
         return true;
     if (s->place == TSM_JSON_UNKNOWN)
         w->rc = TSM_EBUSY;
-    if (s->place == TSM_JSON_MESSAGE && w->several_rows)
-        tsm_buf_printf(s->warning,
-                       "an object with a time of its own is one point; for a point per row give%s",
-                       rows_options(w));
+    if (s->place == TSM_JSON_MESSAGE && w->several_rows && !s->found->remark.len) {
+        tsm_buf_puts(&s->found->remark,
+                     "an object with a time of its own is one point; for a point per row give");
+        add_rows_option(&s->found->remark, w->paths);
+    }
     return s->place != TSM_JSON_ALONE;
 }
 
@@ -396,6 +419,23 @@ static void drop_descriptions(struct walk *w)
     w->npaths = 1;
 }
 
+static void note_table(struct walk *w)
+{
+    struct tsm_json_findings *found = w->s->found;
+    const struct path *p = w->paths;
+    if (found->rows.len)
+        return;
+    tsm_buf_str(&found->rows, w->s->opt->rows);
+    if (found->rows.len)
+        return;
+    print_path(&found->rows, p);
+    for (size_t i = 0; p->tables > 1 && i < p->n && !found->remark.len; i++)
+        if (tsm_str_eq(p->keys[i], ANY))
+            tsm_buf_puts(&found->remark,
+                         "several tables are read: GROUP BY table tells them apart, "
+                         "and a key for the * in --rows chooses one");
+}
+
 static void write_document(struct walk *w, node root)
 {
     const struct tsm_str rows = w->s->opt->rows;
@@ -414,32 +454,17 @@ static void write_document(struct walk *w, node root)
          (!root.text.n || w->s->opt->time.n || w->s->opt->times.format)))
         write_tables(w, root, (node){0}, 0, false);
     w->paths[0] = found;
-    for (size_t i = 0; !rows.n && found.tables > 1 && i < found.n; i++) {
-        if (!tsm_str_eq(found.keys[i], ANY))
-            continue;
-        tsm_buf_printf(w->s->warning,
-                       "%sseveral tables are read: GROUP BY table tells them apart, "
-                       "and a key for the * in%s chooses one",
-                       w->s->warning->len ? "; " : "", rows_options(w));
-        break;
-    }
-    const char *cause = w->rc || w->tables ? NULL
-                        : rows.n           ? "there are no rows at the path of --rows"
-                        : w->npaths        ? "the JSON has several tables"
-                                           : "the JSON has no rows with a time in each";
     if (w->rc == TSM_EPARSE)
-        REFUSE(w,
-               "the rows hold long lists; if each row is one point with numbered fields, give%s; "
-               "else list the elements by jq -c '%s', and add a time to each",
-               rows_options(w), tsm_buf_cstr(&w->advice));
-    else if (cause && w->dateless) /* jq would cut the rows off from their date */
-        REFUSE(w, "%s: give%s", cause, w->npaths ? rows_options(w) : " --rows and --time");
-    else if (cause)
-        REFUSE(w, "%s: give%s, or convert it by jq -c '%s'", cause,
-               w->npaths          ? rows_options(w)
-               : root.kind == '[' ? " --time"
-                                  : " --rows and --time",
-               w->advice.len ? tsm_buf_cstr(&w->advice) : ".");
+        refuse_tables(w, root, "the rows hold long lists",
+                      "each row is one point with numbered fields");
+    else if (!w->rc && !w->tables)
+        refuse_tables(w, root,
+                      rows.n      ? "there are no rows at the path of --rows"
+                      : w->npaths ? "the JSON has several tables"
+                                  : "the JSON has no rows with a time in each",
+                      "you want this table");
+    else if (!w->rc)
+        note_table(w);
 }
 
 int tsm_json_reshape(struct tsm_json_shape *s, struct tsm_json_node root, struct tsm_err *err)

@@ -143,6 +143,8 @@ bool tsm_json_holds_list(node n, size_t rows);
 
 /* ---- rows.c ---- */
 
+/* Ends the walk with a message that has choices, and releases that. */
+void tsm_json_refuse(struct walk *w, struct tsm_buf *message);
 void tsm_json_write_objects(struct walk *w, node rows, struct tsm_str key, bool dated);
 void tsm_json_write_tuples(struct walk *w, node rows, node parent);
 void tsm_json_leave_out(struct walk *w, struct tsm_str name);

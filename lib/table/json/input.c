@@ -16,12 +16,20 @@ static struct tsm_str unread(const struct tsm_json_input *in)
                         : TSM_STR("");
 }
 
-static void warn(const struct tsm_json_input *in, const char *text)
+/* The other documents are loaded, so the choices are given as options, not as whole commands. */
+static void warn_of_refusal(const struct tsm_json_input *in)
 {
-    char *message = tsm_asprintf("%s:%" PRIu64 ": %s", in->name, in->line + 1, text);
+    struct tsm_buf message = {0};
+    struct tsm_str rest = tsm_str_of(in->failure.msg), text, options;
+    tsm_buf_printf(&message, "%s:%" PRIu64 ": ", in->name, in->line + 1);
+    tsm_buf_str(&message, tsm_csv_take_cause(&rest));
+    while (tsm_csv_take_choice(&rest, &text, &options))
+        if (options.n)
+            tsm_buf_printf(&message, "; if %.*s, give%.*s", (int)text.n, text.p, (int)options.n,
+                           options.p);
     if (in->warn)
-        in->warn(in->ctx, message);
-    tsm_free(message);
+        in->warn(in->ctx, tsm_buf_cstr(&message));
+    tsm_buf_release(&message);
 }
 
 static int close_document(struct tsm_json_input *in, int rc)
@@ -58,6 +66,16 @@ static void pass_byte(struct tsm_json_input *in, struct tsm_buf *out)
     in->plain = c == '\n' && !in->converted && (in->timed || in->documents > PLAIN_LINES);
 }
 
+/* The parser reads up to a closing bracket, so that is the last byte after this common slip. */
+static bool ends_in_stray_comma(const struct tsm_json_input *in)
+{
+    struct tsm_str text = tsm_str((const char *)in->text.data, in->at);
+    if (!text.n || (text.p[text.n - 1] != '}' && text.p[text.n - 1] != ']'))
+        return false;
+    text = tsm_str_trim(tsm_str(text.p, text.n - 1));
+    return text.n && text.p[text.n - 1] == ',';
+}
+
 static int parse(struct tsm_json_input *in)
 {
     struct tsm_str text = unread(in);
@@ -74,7 +92,9 @@ static int parse(struct tsm_json_input *in)
     /* A broken line shows within the next three, and does not end the input. */
     if (in->large || in->indented || whole_lines > 3 || (cut && !in->lines && !in->documents)) {
         in->line += whole_lines;
-        return rc;
+        return !cut && ends_in_stray_comma(in)
+                   ? tsm_err_set(&in->failure, rc, "invalid JSON: a comma before this bracket")
+                   : rc;
     }
     in->at = in->start;
     in->breaks = 0;
@@ -84,8 +104,7 @@ static int parse(struct tsm_json_input *in)
 
 static int convert(struct tsm_json_input *in, struct tsm_buf *out)
 {
-    struct tsm_buf warning = {0};
-    struct tsm_json_shape s = {.opt = in->opt, .rows = &in->rows, .warning = &warning};
+    struct tsm_json_shape s = {.opt = in->opt, .rows = &in->rows, .found = &in->found};
     const bool line = !in->breaks && !in->large;
     s.indented = !line;
     if (in->documents || (in->lines && line) || tsm_str_trim(unread(in)).n)
@@ -93,11 +112,6 @@ static int convert(struct tsm_json_input *in, struct tsm_buf *out)
     else if (in->ended || unread(in).n > TSM_LINE_MAX)
         s.place = TSM_JSON_ALONE;
     int rc = in->patient && !s.place ? TSM_EBUSY : tsm_json_reshape(&s, in->root, &in->failure);
-    if (rc == TSM_OK && warning.len && !in->warned) {
-        warn(in, tsm_buf_cstr(&warning));
-        in->warned = true;
-    }
-    tsm_buf_release(&warning);
     in->hungry = rc == TSM_EBUSY;
     if (in->hungry)
         return TSM_OK;
@@ -120,7 +134,7 @@ static int convert(struct tsm_json_input *in, struct tsm_buf *out)
     } else if (rc != TSM_OK && !in->documents) {
         return rc;
     } else if (rc != TSM_OK) { /* Once a pipe is running, one odd message must not end it. */
-        warn(in, in->failure.msg);
+        warn_of_refusal(in);
         in->refused++;
     }
     in->documents++;
@@ -186,10 +200,34 @@ int tsm_json_input_read(struct tsm_json_input *in, struct tsm_buf *out, size_t m
                                       in->failure.msg);
 }
 
+struct tsm_str tsm_json_input_remarks(const struct tsm_json_input *in, struct tsm_arena *arena)
+{
+    const struct tsm_json_findings *found = &in->found;
+    struct tsm_str names = tsm_buf_view(&found->left_out);
+    struct tsm_buf text = {0};
+    if (found->remark.len) {
+        tsm_buf_str(&text, tsm_buf_view(&found->remark));
+        tsm_buf_byte(&text, '\n');
+    }
+    for (const char *before =
+             "outside the rows, and not stored unless --tags or --types names them: ";
+         names.n; before = ", ") {
+        tsm_buf_puts(&text, before);
+        tsm_buf_str(&text, tsm_csv_take_until(&names, '\n'));
+    }
+    tsm_buf_puts(&text, found->more ? ", ..." : "");
+    const struct tsm_str remarks = tsm_arena_str(arena, tsm_buf_view(&text));
+    tsm_buf_release(&text);
+    return remarks;
+}
+
 void tsm_json_input_release(struct tsm_json_input *in)
 {
     close_document(in, TSM_OK);
     tsm_json_spill_release(&in->rows);
     tsm_buf_release(&in->text);
+    tsm_buf_release(&in->found.rows);
+    tsm_buf_release(&in->found.remark);
+    tsm_buf_release(&in->found.left_out);
     *in = (struct tsm_json_input){0};
 }

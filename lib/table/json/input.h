@@ -2,6 +2,7 @@
 #ifndef TSM_TABLE_JSON_INPUT_H
 #define TSM_TABLE_JSON_INPUT_H
 
+#include "base/arena.h"
 #include "table/json/document.h"
 
 /* The caller zeroes it and sets the first group of members. */
@@ -10,7 +11,7 @@ struct tsm_json_input {
     const char *name;
     bool lines;   /* an option or the file's name says that each line is a message */
     bool patient; /* the first document may wait until it is known whether more follow */
-    void (*warn)(void *ctx, const char *message); /* may be NULL */
+    void (*warn)(void *ctx, const char *message); /* of a refused later document; may be NULL */
     void *ctx;
 
     struct tsm_buf text; /* the caller appends the input here */
@@ -22,7 +23,8 @@ struct tsm_json_input {
     size_t start, at; /* in text: the start of the document, and the first unread byte */
     bool large;       /* the document's start is no longer in text */
     uint64_t line, breaks, documents, refused; /* breaks: line ends in the document */
-    bool in_line, copying, timed, indented, partial, warned;
+    bool in_line, copying, timed, indented, partial;
+    struct tsm_json_findings found;
     struct tsm_json_tree *tree;
     struct tsm_json_node root;
     struct tsm_json_spill rows;
@@ -33,6 +35,8 @@ struct tsm_json_input {
 /* Appends about `max` bytes of lines, or fewer if it gets hungry. An error is final. */
 int tsm_json_input_read(struct tsm_json_input *in, struct tsm_buf *out, size_t max,
                         struct tsm_err *err);
+/* Returns what the documents have shown so far, as lines in the arena. */
+struct tsm_str tsm_json_input_remarks(const struct tsm_json_input *in, struct tsm_arena *arena);
 void tsm_json_input_release(struct tsm_json_input *in);
 
 #endif

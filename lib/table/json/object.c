@@ -1,5 +1,6 @@
 /* table/json/object.c: builds a tree from yajl's callbacks, and flattens it. The tree is needed
  * because only the whole line shows whether it is a batch. */
+#include "table/decoding.h"
 #include "table/json/object.h"
 
 #include <yajl/yajl_parse.h>
@@ -192,10 +193,10 @@ static int build_tree(struct tree *t, struct tsm_str text)
     };
     if (text.n > TSM_LINE_MAX)
         return tsm_err_set(t->err, TSM_EPARSE, "longer than %d bytes; " ONE_OBJECT, TSM_LINE_MAX);
+    if (tsm_utf8_text_length(text) < text.n)
+        return tsm_err_set(t->err, TSM_EPARSE, TSM_CSV_UNDECODED);
     if (text.p[0] != '{')
         return tsm_err_set(t->err, TSM_EPARSE, "not a JSON object; " ONE_OBJECT);
-    if (!tsm_utf8_valid(text))
-        return tsm_err_set(t->err, TSM_EPARSE, "invalid UTF-8: convert the input with iconv");
     if (memchr(text.p, '\\', text.n) && has_lone_surrogate(text))
         return tsm_err_set(t->err, TSM_EPARSE, "a \\u escape is half of a surrogate pair");
     t->line->outline.len = t->line->texts.len = t->line->nvalues = 0;

@@ -46,15 +46,36 @@ static void put(struct walk *w, struct tsm_str key, node value)
     }
 }
 
+void tsm_json_refuse(struct walk *w, struct tsm_buf *message)
+{
+    REFUSE(w, "%s", tsm_buf_cstr(message));
+    tsm_buf_release(message);
+}
+
+/* Some programs write Europe\/Rome. */
+static struct tsm_str zone_name(const struct walk *w)
+{
+    char *name = tsm_arena_alloc(w->arena, w->zone.text.n);
+    size_t n = 0;
+    for (size_t i = 0; i < w->zone.text.n; i++)
+        if (w->zone.text.p[i] != '\\')
+            name[n++] = w->zone.text.p[i];
+    return tsm_str(name, n);
+}
+
 /* A time that is named local needs no zone if the reader of lines will take its twin in UTC. */
 static void check_zone(struct walk *w)
 {
-    if (w->local.n && (w->s->opt->time.n || !w->utc || !tsm_csv_is_local(w->local)))
-        REFUSE(w,
-               "the times have no offset, and the document names a zone: for '%.*s' give "
-               "--time-zone '%.*s'%s, or name another key by --time",
-               TSM_CSV_SHOWN(w->local), TSM_CSV_SHOWN(w->zone.text),
-               tsm_csv_is_local(w->local) ? "" : " or --time-zone UTC");
+    if (w->local.n && (w->s->opt->time.n || !w->utc || !tsm_csv_is_local(w->local))) {
+        struct tsm_buf text = {0};
+        tsm_buf_printf(&text, "the times in '%.*s' have no offset, and the document names a zone",
+                       TSM_CSV_SHOWN(w->local));
+        tsm_csv_add_option_choice(&text, "they are local", "time-zone", zone_name(w));
+        if (!tsm_csv_is_local(w->local))
+            tsm_csv_add_choice(&text, "they are UTC", " --time-zone UTC");
+        tsm_csv_add_detail(&text, "--time names another key.");
+        tsm_json_refuse(w, &text);
+    }
     w->local.n = 0;
     w->utc = false;
 }
@@ -194,12 +215,16 @@ void tsm_json_write_tuples(struct walk *w, node rows, node parent)
 
 void tsm_json_leave_out(struct walk *w, struct tsm_str name)
 {
-    struct tsm_buf *text = w->s->warning;
-    if (text->len > 300 || !name.n || memmem(tsm_buf_cstr(text), text->len, name.p, name.n))
+    enum { LISTED = 800 }; /* bytes */
+    struct tsm_json_findings *found = w->s->found;
+    if (!name.n || found->more)
         return;
-    tsm_buf_printf(text, "%s%.*s",
-                   text->len ? ", " : "not stored, as outside the rows: ", TSM_CSV_SHOWN(name));
-    tsm_buf_puts(text, text->len > 300 ? ", ..." : "");
+    for (struct tsm_str rest = tsm_buf_view(&found->left_out); rest.n;)
+        if (tsm_str_eq(tsm_csv_take_until(&rest, '\n'), name))
+            return;
+    found->more = found->left_out.len + name.n > LISTED;
+    if (!found->more)
+        tsm_buf_printf(&found->left_out, "%.*s\n", ALL(name));
 }
 
 static void add_column(struct walk *w, node n, struct tsm_str name)

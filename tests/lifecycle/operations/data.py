@@ -114,13 +114,15 @@ def load_csv(w, rng):
     path = w.machine.path("table").with_suffix(".csv")
     when = datetime.fromtimestamp(key.time // SECOND, UTC).strftime("%d.%m.%Y;%H:%M:%S")
     text = f"Export\r\n\r\nDate;Time;host;i;s\r\n{when};{tags['host']}; {n};grüße\r\n"
-    path.write_bytes(text.encode(rng.choice(("utf-8-sig", "utf-16", "cp1252"))))
+    encoding = rng.choice(("utf-8-sig", "utf-16", "cp1252"))
+    path.write_bytes(text.encode(encoding))
     if n % 3 == 0:  # the same row as JSON
         path = path.with_suffix(".jsonl")
         row = {"time": when.replace(";", " "), "host": tags["host"], "i": n, "s": "grüße"}
-        path.write_text(json.dumps(row))
+        path.write_bytes(json.dumps(row).encode(encoding))
     place = ["-d", w.site.dir, "-b", key.db, "-p", key.rp]
-    command = "tsm-ingest", *place, "--measurement", name, path
+    given = [] if encoding == "utf-8-sig" else ["--encoding", encoding]
+    command = "tsm-ingest", *place, *given, "--measurement", name, path
     stored = w.model.points.get(key._replace(field="s"))
     first = w.machine.run(*command, ok=(0,) if stored is None else (0, 2))
     if first.returncode:  # The row looks like that of another station.
