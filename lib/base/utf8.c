@@ -53,11 +53,11 @@ bool tsm_utf8_valid(struct tsm_str s)
     return true;
 }
 
-/* Whether 32 bytes are all from 1 to 127. Taking 1 from a NUL sets its high bit. */
-static bool is_plain_block(const uint8_t *p)
+/* Whether n bytes are all from 1 to 127. Taking 1 from a NUL sets its high bit. */
+static inline bool is_plain(const uint8_t *p, size_t n)
 {
     uint8_t all = 0;
-    for (size_t i = 0; i < 32; i++)
+    for (size_t i = 0; i < n; i++)
         all |= p[i] | (uint8_t)(p[i] - 1);
     return all < 0x80;
 }
@@ -65,18 +65,17 @@ static bool is_plain_block(const uint8_t *p)
 size_t tsm_utf8_text_length(struct tsm_str s)
 {
     const uint8_t *p = (const uint8_t *)s.p;
-    size_t at = 0;
-    while (at < s.n) {
-        while (s.n - at >= 32 && is_plain_block(p + at))
+    for (size_t at = 0, n;; at += n) {
+        while (s.n - at >= 32 && is_plain(p + at, 32))
             at += 32;
-        for (const size_t end = s.n - at < 32 ? s.n : at + 32; at < end;) {
-            const size_t n = p[at] < 0x80 ? p[at] != 0 : tsm_utf8_length(p + at, s.n - at);
-            if (n == 0)
-                return at;
-            at += n;
-        }
+        while (s.n - at >= 8 && is_plain(p + at, 8))
+            at += 8;
+        while (at < s.n && is_plain(p + at, 1))
+            at++;
+        n = at < s.n && p[at] ? tsm_utf8_length(p + at, s.n - at) : 0;
+        if (n == 0)
+            return at;
     }
-    return at;
 }
 
 void tsm_utf8_clean(struct tsm_buf *out, struct tsm_str s)

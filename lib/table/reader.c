@@ -27,7 +27,7 @@ static int begin_table(struct tsm_csv *csv, struct tsm_str text, size_t at, stru
         tsm_csv_table_free(t);
         return tsm_err_wrap(err, rc, "%s:%llu", csv->context.name, (unsigned long long)line);
     }
-    if (csv->table && !t->maker)
+    if (csv->table && !t->maker && csv->tables <= TSM_CSV_ODD_SHOWN)
         tsm_csv_tell(csv, TSM_CSV_REMARK, line, "this line is the header of the rows below it");
     tsm_csv_table_free(csv->table);
     csv->table = t;

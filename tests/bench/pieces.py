@@ -67,7 +67,7 @@ def splits(build, text):
     separator = {"tab": "\t", "blanks": " "}.get(found["--separator"], found["--separator"])
 
     def cells(line):
-        line = line.decode().lstrip("\ufeff#")
+        line = line.decode(errors="replace").lstrip("\ufeff#")
         return [cell.strip() for cell in next(csv.reader([line], delimiter=separator))]
 
     lines = (text.rstrip() + b"\n").splitlines(keepends=True)

@@ -187,7 +187,7 @@ asks() {
         'Sun Jun 30 14:37:36 2024,1\nSun Jun 30 14:41:45 2024,2'; do
         printf '%b\n' "$dates" >m.csv
         ingest
-        [[ $status -eq 2 && $output == *'there is no header'*'--columns date,c2' ]]
+        [[ $status -eq 2 && $output == *'there is no header'*'--columns date,c2 m.csv' ]]
     done
     for day in -{3,200}; do
         day=$(date -u -d "$day days" +%F)
