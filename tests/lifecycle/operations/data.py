@@ -116,12 +116,13 @@ def load_csv(w, rng):
     text = f"Export\r\n\r\nDate;Time;host;i;s\r\n{when};{tags['host']}; {n};grüße\r\n"
     encoding = rng.choice(("utf-8-sig", "utf-16", "cp1252"))
     path.write_bytes(text.encode(encoding))
+    given = [] if encoding == "utf-8-sig" else ["--encoding", encoding]
     if n % 3 == 0:  # the same row as JSON
         path = path.with_suffix(".jsonl")
         row = {"time": when.replace(";", " "), "host": tags["host"], "i": n, "s": "grüße"}
-        path.write_bytes(json.dumps(row).encode(encoding))
+        path.write_text(json.dumps(row))
+        given = []
     place = ["-d", w.site.dir, "-b", key.db, "-p", key.rp]
-    given = [] if encoding == "utf-8-sig" else ["--encoding", encoding]
     command = "tsm-ingest", *place, *given, "--measurement", name, path
     stored = w.model.points.get(key._replace(field="s"))
     first = w.machine.run(*command, ok=(0,) if stored is None else (0, 2))
