@@ -233,7 +233,7 @@ message_searches() {
     local phrase='[^;"]*("[^"]*[a-z] [a-zA-Z]|TSM_(INCOMPLETE|LEFT_OUT|UNREADABLE|\w+_CURE)\b)'
     local allowed=(
         -e '^lib/(sys/(curl_library|liveness)|http/gzip)\.c:.*\(why, ' # of libcurl and zlib
-        -e 'DENSE_MARK|" adoption begin:"|"at s3://"|"verify repair '      # not messages
+        -e 'DENSE_MARK|, MARK, |" adoption begin:"|"at s3://"|"verify repair '      # not messages
         -e 'cause.msg, (g->work|"csv: ")|cause, " --"|message, path, n'    # to reword a message
     )
     git grep -nE "$search($message|$phrase)" -- {lib,cmd}'/*.[ch]' ':!lib/format/reason.c' |

@@ -210,7 +210,9 @@ struct run {
     struct tsm_checkpoint *checkpoint; /* NULL: none is kept */
     struct tsm_buf decided;            /* about the CSV file, until it has a rejected row */
     bool like_csv, like_json;          /* the first line of line protocol */
-    bool lost_rows;                    /* of CSV, by a wrong guess */
+    struct tsm_buf remarks; /* on that file, each with a zero byte, until they are shown */
+    bool first;             /* that file begins a measurement */
+    bool failed;            /* by TSM_CSV_FAILURE */
 };
 
 static void clear_progress(void *ctx)
@@ -258,13 +260,7 @@ static int reject(void *ctx, const struct tsm_load_reject *r, struct tsm_err *er
                       memchr(r->text.p, '\t', r->text.n));
     int rc = tsm_rejects_add(&run->rejects, r, err);
     const bool advise = r->csv && !r->jsonl && opt.rejects && run->decided.len && !opt.common.quiet;
-    if (advise && opt.csv.duplicates && strcmp(opt.csv.duplicates, "keep") == 0)
-        tsm_complain(
-            &program,
-            "the rows of %s would replace stored ones of their time, as duplicates are numbered "
-            "within a file: correct them in %s, delete what was loaded, and load that again",
-            opt.rejects, r->file);
-    else if (advise)
+    if (advise)
         tsm_complain(&program, "to load %s again, give the options of %s", opt.rejects,
                      without_encoding(&run->decided));
     tsm_buf_reset(&run->decided);
@@ -282,23 +278,35 @@ static void warn(void *ctx, const char *message)
     tsm_complain(&program, "warning: %s", message); /* of damage: also with -q */
 }
 
+/* What was detected is shown with -n or -v, and in short for a file that begins a measurement. */
 static void tell_of_csv(void *ctx, enum tsm_csv_news news, const char *message)
 {
     struct run *run = ctx;
-    if (news == TSM_CSV_ADVICE && (opt.common.quiet || opt.dry_run)) /* -n prints all options */
-        return;
-    run->lost_rows |= news == TSM_CSV_FAILURE;
+    const bool all = opt.dry_run || opt.common.verbose;
+    run->failed |= news == TSM_CSV_FAILURE;
     if (news == TSM_CSV_DECIDED) {
         tsm_buf_reset(&run->decided);
         tsm_buf_puts(&run->decided, message);
     }
-    if (news == TSM_CSV_DECIDED || news == TSM_CSV_REMARK
-            ? !opt.dry_run && !opt.common.verbose
-            : news == TSM_CSV_HINT && opt.common.quiet)
-        return;
-    clear_progress(ctx);
-    tsm_complain(&program, "%s%s", news == TSM_CSV_HINT || news == TSM_CSV_LOSS ? "warning: " : "",
-                 message);
+    if (news == TSM_CSV_REMARK && !all && !run->first)
+        tsm_buf_add(&run->remarks, message, strlen(message) + 1);
+    run->first |= news == TSM_CSV_FIRST && !all && !opt.common.quiet && !opt.common.summary;
+    const bool shown[] = {[TSM_CSV_DECIDED] = all,      [TSM_CSV_REMARK] = all || run->first,
+                          [TSM_CSV_FIRST] = run->first, [TSM_CSV_HINT] = !opt.common.quiet,
+                          [TSM_CSV_FAILURE] = true,     [TSM_CSV_REMEDY] = true,
+                          [TSM_CSV_CLOSED] = false};
+    if (shown[news])
+        clear_progress(ctx);
+    if (shown[news] && news == TSM_CSV_HINT)
+        tsm_complain(&program, "warning: %s", message);
+    else if (shown[news] && *message)
+        tsm_csv_complain(&program, opt.argv, opt.operands, message);
+    for (size_t at = 0; run->first && at < run->remarks.len;
+         at += strlen((char *)run->remarks.data + at) + 1)
+        tsm_complain(&program, "%s", (char *)run->remarks.data + at);
+    if (run->first || news == TSM_CSV_CLOSED)
+        tsm_buf_reset(&run->remarks);
+    run->first &= news != TSM_CSV_CLOSED;
 }
 
 static bool wait_for_room(void *ctx, enum tsm_room_event event, const char *message)
@@ -496,8 +504,8 @@ static void describe(void *ctx, struct tsm_str database, struct tsm_str measurem
     struct tsm_err err;
     if (!asker.client && !tsm_fs_exists(&tsm_fs_posix, opt.common.data))
         return;
-    int rc = tsm_csv_describe(&asker, measurement, !opt.csv.tags && !opt.csv.fields, known, &err);
-    known->unreadable |= rc != TSM_OK && rc != TSM_ENOTFOUND;
+    int rc = tsm_csv_describe(&asker, measurement, known, &err);
+    known->unsure |= rc != TSM_OK && rc != TSM_ENOTFOUND;
     if (rc != TSM_OK && rc != TSM_ENOTFOUND && !opt.common.quiet &&
         !(rc == TSM_EACCESS && opt.csv.tags && opt.csv.types))
         tsm_complain(&program,
@@ -506,32 +514,28 @@ static void describe(void *ctx, struct tsm_str database, struct tsm_str measurem
                      err.msg);
 }
 
-static bool fetch(void *ctx, struct tsm_str database, const struct tsm_csv_request *request,
-                  struct tsm_points *rows)
+static int fetch(void *ctx, struct tsm_str database, const struct tsm_csv_request *request,
+                 struct tsm_err *err)
 {
-    struct tsm_asker asker = asker_of(ctx, database);
-    struct tsm_err err;
+    const struct run *run = ctx;
+    struct tsm_asker asker = asker_of(run, database);
     if (!asker.client && !tsm_fs_exists(&tsm_fs_posix, opt.common.data))
-        return false;
-    struct run *run = ctx;
-    if (request->flush && run->to->engine && tsm_engine_sync(run->to->engine, &err) != TSM_OK) {
-        tsm_complain(&program, "the files cannot be compared with each other: %s", err.msg);
-        run->lost_rows = true;
-        return false;
-    }
+        return TSM_OK;
+    int rc = request->flush && run->to->engine ? tsm_engine_sync(run->to->engine, err) : TSM_OK;
+    /* The client that writes has no timeout, so the query gets its own. */
     const struct tsm_client_options client = {
         .stop = &stop, .timeout = opt.patience > TSM_SEC ? opt.patience : TSM_SEC};
-    struct tsm_query_control control = {
-        .deadline = client.timeout < TSM_WEEK ? tsm_monotonic() + client.timeout : 0};
-    asker.options.control = &control;
-    /* The client that writes has no timeout, so the query gets its own. */
-    int rc = asker.client ? tsm_server_client(&opt.common, &client, &asker.client, &err) : TSM_OK;
-    if (rc == TSM_OK)
-        rc = tsm_stored_rows(&asker, request, rows, &err);
+    if (rc == TSM_OK && asker.client)
+        rc = tsm_server_client(&opt.common, &client, &asker.client, err);
+    if (rc != TSM_OK)
+        return rc;
+    /* As a write does, it waits for a server that is busy or away. */
+    const int64_t began = tsm_monotonic();
+    while (tsm_is_passing(rc = tsm_stored_rows(&asker, request, err)) && !atomic_load(&stop) &&
+           tsm_monotonic() - began < opt.patience)
+        tsm_sleep(TSM_SEC / 4, &stop);
     tsm_client_free(asker.client);
-    if (rc != TSM_OK && rc != TSM_ENOTFOUND && rc != TSM_EACCESS)
-        tsm_complain(&program, "warning: the input is not compared with stored rows: %s", err.msg);
-    return rc == TSM_OK || rc == TSM_ENOTFOUND;
+    return rc;
 }
 
 /* What a server has taken is durable. */
@@ -658,7 +662,7 @@ static int finish(struct run *run, const struct destination *d, struct tsm_load_
     }
     if (status != TSM_EXIT_OK && !opt.dry_run)
         print_durable(&st);
-    if (run->lost_rows && status == TSM_EXIT_OK)
+    if (run->failed && status == TSM_EXIT_OK)
         status = TSM_EXIT_FAILED;
     if (st.dropped_fields && !opt.common.quiet)
         tsm_complain(&program,
@@ -717,6 +721,7 @@ int main(int argc, char **argv)
     load.statement = run_statement;
     load.describe = describe;
     load.fetch = fetch;
+    load.stores = !opt.dry_run;
     load.csv_news = tell_of_csv;
     load.ctx = &run;
     if (!opt.common.quiet)
@@ -758,6 +763,7 @@ int main(int argc, char **argv)
         status = finish(&run, &d, &result, load_and_sync(&d, &load, &result));
     tsm_load_result_release(&result);
     tsm_buf_release(&run.decided);
+    tsm_buf_release(&run.remarks);
     tsm_checkpoint_free(run.checkpoint);
     close_destination(&d);
     return status;

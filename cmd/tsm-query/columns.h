@@ -7,5 +7,9 @@
 
 /* Adds to `needs`, which then borrows names from the statements. The caller frees its columns. */
 void tsm_columns_of(const struct tsm_statement *statements, size_t n, struct tsm_csv_needs *needs);
+/* Whether it is a SELECT whose aggregates all have accumulators (query/exec/frames/frames.h). */
+bool tsm_statement_folds(const struct tsm_statement *st);
+/* Whether a SELECT or one of its subqueries has such an expression. */
+bool tsm_select_contains(const struct tsm_select *s, bool (*is)(const struct tsm_expr *e));
 
 #endif

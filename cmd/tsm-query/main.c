@@ -260,6 +260,32 @@ static bool names_policy(void)
     return is_named('p');
 }
 
+static struct tsm_sink *new_writer(struct run *r)
+{
+    struct tsm_sink *sink = tsm_result_writer_new(&r->result, &r->out);
+    if (!sink->message)
+        sink->message = tell_message;
+    tsm_hint_watch(sink);
+    return sink;
+}
+
+/* The rows of a file may be held in a form that serves only some queries. Others begin anew. */
+static int ask(struct run *r, struct tsm_asker *a, struct tsm_str text, struct tsm_sink **sink,
+               struct tsm_err *err)
+{
+    const bool lines = r->result.format == TSM_FORMAT_LINE;
+    int rc = tsm_ask(a, text, lines, *sink, &r->rows, err);
+    if (!tsm_held_rows_refused(&r->files.held) || r->rows)
+        return rc;
+    if (common.verbose)
+        tsm_complain(&program, "this query needs the rows in a temporary database");
+    tsm_result_writer_free(*sink);
+    tsm_buf_reset(&r->out.buf);
+    *sink = new_writer(r);
+    rc = tsm_held_rows_store(&r->files.held, &a->options, err);
+    return rc == TSM_OK ? tsm_ask(a, text, lines, *sink, &r->rows, err) : rc;
+}
+
 static int run_text(struct run *r, struct tsm_asker *a, struct tsm_str text, struct tsm_err *err)
 {
     struct tsm_buf limited = {0}, counting = {0};
@@ -275,14 +301,11 @@ static int run_text(struct run *r, struct tsm_asker *a, struct tsm_str text, str
         }
         text = tsm_buf_view(&counting);
     }
-    struct tsm_sink *sink = tsm_result_writer_new(&r->result, &r->out);
-    if (!sink->message)
-        sink->message = tell_message;
-    tsm_hint_watch(sink);
+    struct tsm_sink *sink = new_writer(r);
     if (rc == TSM_OK && lists)
         rc = tsm_dry_run_shards(a, text, sink, &r->rows, err);
     else if (rc == TSM_OK)
-        rc = tsm_ask(a, text, r->result.format == TSM_FORMAT_LINE, sink, &r->rows, err);
+        rc = ask(r, a, text, &sink, err);
     if (rc == TSM_EPARSE && r->result.format == TSM_FORMAT_JSON) {
         tsm_json_error(&r->out.buf, err->msg, r->result.pretty);
         tsm_result_writer_free(sink);
@@ -290,7 +313,10 @@ static int run_text(struct run *r, struct tsm_asker *a, struct tsm_str text, str
         int finish = tsm_result_writer_finish(sink, rc == TSM_OK ? err : NULL);
         rc = rc == TSM_OK ? finish : rc;
     }
-    if (rc == TSM_OK && !lists && (common.verbose || !common.quiet))
+    const bool hints = !lists && (common.verbose || !common.quiet);
+    if (rc == TSM_OK && hints && !r->rows && r->files.held.frames) /* They list values of tags. */
+        rc = tsm_held_rows_store(&r->files.held, &a->options, err);
+    if (rc == TSM_OK && hints)
         give_hints(r, a, text);
     if (rc == TSM_EQUERY && r->reads_text && err->reason == TSM_REASON_NO_DATABASE)
         tsm_text_files_list(&r->files, a, "databases in the input, for -b", "SHOW DATABASES");
@@ -438,6 +464,7 @@ int main(int argc, char **argv)
     if (!common.host && !*files)
         common.data = tsm_foreign_follow(&program, common.data);
     r.reads_text = tsm_text_files_given(files);
+    r.files.shows_series = r.result.format == TSM_FORMAT_LINE;
     if (!r.reads_text) {
         for (const char **name = input_options; *name; name++)
             tsm_option_idle(&program, *name, "no text file is read");

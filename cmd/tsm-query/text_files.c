@@ -4,7 +4,6 @@
 #include <endian.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <pthread.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,8 +11,8 @@
 #include "base/alloc.h"
 #include "cli/import.h"
 #include "cli/option_value.h"
-#include "cli/stored_rows.h"
 #include "format/tsm_file.h"
+#include "influxql/extension.h"
 #include "influxql/parser.h"
 #include "query/change/change.h"
 #include "query/exec/window.h"
@@ -67,27 +66,11 @@ static const char *rename_options(const char *message, struct tsm_buf *out)
     return tsm_buf_cstr(out);
 }
 
-/* A trial keeps its messages back, as the files may be read again. Any thread may call this. */
-static void say(struct tsm_text_files *t, const char *prefix, const char *message)
-{
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-    if (!t->needs.trial) {
-        tsm_complain(t->program, "%s%s", prefix, message);
-        return;
-    }
-    pthread_mutex_lock(&lock);
-    tsm_buf_puts(&t->held, prefix);
-    tsm_buf_add(&t->held, message, strlen(message) + 1);
-    pthread_mutex_unlock(&lock);
-}
-
 static int on_reject(void *ctx, const struct tsm_load_reject *line, struct tsm_err *err)
 {
     struct tsm_text_files *t = ctx;
     struct tsm_load_reject renamed = *line;
     struct tsm_buf cause = {0};
-    if (t->needs.trial)
-        return tsm_err_set(err, TSM_EUSAGE, "a row is rejected");
     t->rejected_line_protocol |= !line->csv;
     if (t->rejects.count < t->rejects.show)
         renamed.cause = rename_options(line->cause, &cause);
@@ -98,7 +81,7 @@ static int on_reject(void *ctx, const struct tsm_load_reject *line, struct tsm_e
 
 static void on_warning(void *ctx, const char *message)
 {
-    say(ctx, "warning: ", message);
+    tsm_complain(((struct tsm_text_files *)ctx)->program, "warning: %s", message);
 }
 
 static void on_news(void *ctx, enum tsm_csv_news news, const char *message)
@@ -106,10 +89,10 @@ static void on_news(void *ctx, enum tsm_csv_news news, const char *message)
     struct tsm_text_files *t = ctx;
     const struct tsm_common *common = t->program->common;
     struct tsm_buf text = {0};
-    t->lost_rows |= news == TSM_CSV_FAILURE;
-    const bool warns = news == TSM_CSV_LOSS || (news == TSM_CSV_HINT && !common->quiet);
-    if (warns || news == TSM_CSV_FAILURE || common->verbose)
-        say(t, warns ? "warning: " : "", rename_options(message, &text));
+    t->failed |= news == TSM_CSV_FAILURE;
+    const bool warns = news == TSM_CSV_HINT && !common->quiet;
+    if (warns || news == TSM_CSV_FAILURE || (common->verbose && *message))
+        tsm_complain(t->program, "%s%s", warns ? "warning: " : "", rename_options(message, &text));
     tsm_buf_release(&text);
 }
 
@@ -123,7 +106,7 @@ static void report_losses(const struct tsm_text_files *t)
     if (t->rejects.count)
         tsm_complain(t->program, "%" PRIu64 " line%s rejected", t->rejects.count,
                      t->rejects.count == 1 ? " was" : "s were");
-    if (t->rejected_line_protocol && st.rows == 0)
+    if (t->rejected_line_protocol && st.rows == 0 && !(t->held.frames && t->held.frames->nseries))
         tsm_complain(t->program,
                      "the input was read as line protocol; --input-format names another format");
 }
@@ -166,6 +149,11 @@ static int64_t last_time(void *ctx, const struct tsm_select *s, int64_t now)
     return last == INT64_MIN ? now : last;
 }
 
+static bool is_now(const struct tsm_expr *e)
+{
+    return tsm_expr_is_call(e, "now");
+}
+
 /* The last interval is whole, and all subqueries reach as far as their statement. */
 static int64_t end_of_range(void *ctx, const struct tsm_compiled *c, int64_t now)
 {
@@ -174,13 +162,9 @@ static int64_t end_of_range(void *ctx, const struct tsm_compiled *c, int64_t now
         return c->around->tmax;
     while (top->around)
         top = top->around;
-    const int64_t last = last_time(ctx, top->stmt, now);
+    const int64_t last = tsm_select_contains(top->stmt, is_now) ? now
+                                                                : last_time(ctx, top->stmt, now);
     return c->interval > 0 && last != now ? tsm_window_at(c, last).end - 1 : last;
-}
-
-static bool is_doubled(void *ctx, struct tsm_str name)
-{
-    return tsm_csv_uses(&((struct tsm_text_files *)ctx)->needs, name, 0) & TSM_CSV_DOUBLED;
 }
 
 /* ---- loading --------------------------------------------------------------------------------- */
@@ -204,26 +188,6 @@ static int on_statement(void *ctx, struct tsm_str text, struct tsm_err *err)
     tsm_buf_release(&unlimited);
     tsm_ast_release(&ast);
     return rc;
-}
-
-/* Reads the rows that are loaded so far, so that a table is compared with the earlier files. */
-static bool fetch(void *ctx, struct tsm_str database, const struct tsm_csv_request *request,
-                  struct tsm_points *rows)
-{
-    struct tsm_text_files *t = ctx;
-    struct tsm_asker asker = {.options = {.fs = &tsm_fs_posix,
-                                          .backend = &t->scratch.backend,
-                                          .database = database,
-                                          .rp = t->scratch.rp,
-                                          .jobs = 1,
-                                          .memory = t->memory}};
-    struct tsm_err err;
-    int rc = tsm_stored_rows(&asker, request, rows, &err);
-    if (rc == TSM_OK || rc == TSM_ENOTFOUND)
-        return true;
-    say(t, "the files cannot be compared with each other: ", err.msg);
-    t->lost_rows = true;
-    return false;
 }
 
 static int check_query(struct tsm_str text, enum tsm_dialect dialect, struct tsm_ast *ast,
@@ -252,36 +216,14 @@ static int choose_database(const struct tsm_text_files *t, struct tsm_query_opti
     return rc;
 }
 
-/* The last resort, for rows that only a grouped column tells apart. */
-static void tag_groups(struct tsm_csv_needs *needs)
-{
-    needs->trial = false;
-    for (size_t i = 0; i < needs->n; i++) {
-        needs->columns[i].uses &= ~(unsigned)TSM_CSV_DOUBLED;
-        needs->columns[i].uses |= needs->columns[i].uses & TSM_CSV_GROUPS ? TSM_CSV_AS_TAG : 0;
-    }
-}
-
-/* A trial reads the files as a load does. It needs files that can be read twice, and a reader that
- * looks for replaced rows. */
-static void plan_trial(struct tsm_csv_needs *needs, const struct tsm_load_options *load)
-{
-    struct stat st;
-    bool possible = load->csv_options.duplicates != TSM_CSV_KEEP_LAST;
-    for (size_t i = 0; i < load->npaths; i++)
-        possible &= strcmp(load->paths[i], "-") != 0 && stat(load->paths[i], &st) == 0 &&
-                    S_ISREG(st.st_mode);
-    for (size_t i = 0; i < needs->n; i++)
-        needs->trial |= needs->columns[i].uses & TSM_CSV_GROUPS;
-    if (!possible)
-        tag_groups(needs);
-}
-
 static int read_files(struct tsm_text_files *t, const struct tsm_load_options *load,
                       struct tsm_query_options *query, struct tsm_err *err)
 {
     const struct tsm_common *common = t->program->common;
-    const struct tsm_load_target target = tsm_load_into_scratch(&t->scratch);
+    const struct tsm_load_target target = t->needs.defers
+                                              ? tsm_held_rows_open(&t->held, &t->scratch, &t->needs,
+                                                                   query->memory)
+                                              : tsm_load_into_scratch(&t->scratch);
     struct tsm_load_result result;
     struct tsm_buf text = {0};
     int rc = tsm_temp_engine_open(&t->scratch, query, err);
@@ -290,22 +232,13 @@ static int read_files(struct tsm_text_files *t, const struct tsm_load_options *l
     t->rejects.show = common->verbose ? UINT64_MAX : common->quiet ? 0 : SHOWN;
     rc = tsm_load_run(&tsm_fs_posix, &target, load, &result, err);
     tsm_load_result_release(&result);
-    if (t->needs.trial && (rc == TSM_EUSAGE || t->lost_rows)) {
-        tsm_temp_engine_close(&t->scratch);
-        tsm_buf_reset(&t->held);
-        t->lost_rows = false;
-        tag_groups(&t->needs);
-        return read_files(t, load, query, err);
-    }
-    for (size_t at = 0; at < t->held.len; at += strlen((char *)t->held.data + at) + 1)
-        tsm_complain(t->program, "%s", (char *)t->held.data + at);
     (void)tsm_rejects_close(&t->rejects, NULL); /* It cannot fail without a file. */
     report_losses(t);
     if (rc != TSM_OK) /* The status of TSM_EPARSE would blame the query. */
         rc = tsm_err_set(err, rc == TSM_EPARSE ? TSM_EQUERY : rc, "%s",
                          rename_options(err->msg, &text));
-    else if (t->lost_rows)
-        rc = tsm_err_set(err, TSM_EQUERY, "the query was not run, as its answer could be wrong");
+    else if (t->failed)
+        rc = tsm_err_set(err, TSM_EQUERY, "the query was not run, as no row was read");
     tsm_buf_release(&text);
     return rc;
 }
@@ -324,7 +257,6 @@ int tsm_text_files_load(struct tsm_text_files *t, struct tsm_str text,
         .jobs = query->jobs,
         .memory = query->memory / 8,
         .reject = on_reject,
-        .fetch = query->nfiles > 1 ? fetch : NULL,
         .csv_news = on_news,
         .warn = on_warning,
         .statement = on_statement,
@@ -336,20 +268,24 @@ int tsm_text_files_load(struct tsm_text_files *t, struct tsm_str text,
     int rc = check_query(text, query->dialect, &t->ast, err);
     if (rc != TSM_OK)
         return rc == TSM_EPARSE ? TSM_OK : rc;
-    /* The shell's statements are not known yet, and files are compared by all their columns. */
-    t->needs.all = !t->ast.nstatements || query->nfiles > 1;
+    t->needs.all = !t->ast.nstatements; /* The shell's statements are not known yet. */
+    t->needs.compares = query->nfiles > 1;
     tsm_columns_of(t->ast.statements, t->ast.nstatements, &t->needs);
-    plan_trial(&t->needs, &load);
+    t->needs.shows_number = t->shows_series;
+    t->needs.defers = query->nfiles == 1 && t->ast.nstatements == 1 && !t->shows_series &&
+                      tsm_statement_folds(t->ast.statements) && !t->needs.follows_series &&
+                      !load.csv_options.duplicates;
     load.csv_options.needs = &t->needs;
     query->last_time = end_of_range;
-    query->is_doubled = is_doubled;
+    query->hidden_tag = TSM_CSV_HIDDEN;
     query->text_ctx = t;
-    t->memory = query->memory / 4;
     query->nfiles = 0;
     query->database = load.database;
     query->rp = load.rp;
     rc = read_files(t, &load, query, err);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK && t->needs.defers)
+        rc = tsm_held_rows_finish(&t->held, query, err);
+    else if (rc == TSM_OK)
         rc = tsm_temp_engine_finish(&t->scratch, query, err);
     return rc == TSM_OK ? choose_database(t, query, err) : rc;
 }
@@ -358,6 +294,6 @@ void tsm_text_files_close(struct tsm_text_files *t)
 {
     tsm_temp_engine_close(&t->scratch);
     tsm_free(t->needs.columns);
-    tsm_buf_release(&t->held);
+    tsm_held_rows_close(&t->held);
     tsm_ast_release(&t->ast);
 }

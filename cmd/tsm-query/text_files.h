@@ -5,21 +5,21 @@
 #include "cli/csv_input.h"
 #include "cli/rejects.h"
 #include "tsm-query/columns.h"
-#include "tsm-query/scratch.h"
+#include "tsm-query/held_rows.h"
 
 struct tsm_text_files {
     const struct tsm_program *program;
     struct tsm_csv_arguments *arguments;
     bool names_database; /* true if the user chose the database explicitly, not by $TSM_DB */
+    bool shows_series; /* the answer is line protocol, in which rows must not replace each other */
     /* The caller zeroes the rest. */
     struct tsm_ast ast;
     struct tsm_csv_needs needs;
     struct tsm_temp_engine scratch;
-    size_t memory; /* the limit of a query that compares the files with each other */
+    struct tsm_held_rows held;
     struct tsm_rejects rejects;
-    struct tsm_buf held; /* the messages of a trial (needs.trial), each with a zero byte */
     bool rejected_line_protocol;
-    bool lost_rows; /* true if rows were lost because the input's layout was guessed wrongly */
+    bool failed; /* by TSM_CSV_FAILURE */
 };
 
 /* Returns true if there are operands, and none is a TSM file by its name or its first bytes. */

@@ -177,7 +177,6 @@ void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_argumen
     o->times.zone = zone_of(p, a);
     o->times.first_year = year_of(p, a->first_year);
     o->zone_column = tsm_str_of(a->time_zone_column);
-    o->nanoseconds = load->csv;
     for (unsigned order = 1; a->date_order && order <= TSM_CSV_YMD; order *= 2)
         if (strcmp(a->date_order, tsm_csv_order_name(order)) == 0)
             o->times.order = order;
@@ -276,11 +275,11 @@ static void take_name(void *known, const struct tsm_series_head *head,
     tsm_csv_known_add(known, head->name, columns[0].v.s[row], bits);
 }
 
-int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, bool tags,
-                     struct tsm_csv_known *known, struct tsm_err *err)
+int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, struct tsm_csv_known *known,
+                     struct tsm_err *err)
 {
     struct tsm_buf q = {0};
-    for (int i = 0; i < (tags ? 2 : 1); i++) {
+    for (int i = 0; i < 2; i++) {
         tsm_buf_puts(&q, i ? "; SHOW TAG KEYS FROM " : "SHOW FIELD KEYS FROM ");
         if (a->options.rp.n) {
             tsm_quote_ident(&q, a->options.rp);

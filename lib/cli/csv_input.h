@@ -118,9 +118,9 @@ void tsm_csv_arguments_check(const struct tsm_program *p, struct tsm_csv_argumen
 void tsm_csv_complain(const struct tsm_program *p, char *const *argv, int operands,
                       const char *message);
 
-/* Queries the field names and types of a measurement (of all, if it is empty), and with `tags` its
- * tag keys, and adds them to `known`. Returns TSM_ENOTFOUND for a missing database or policy. */
-int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, bool tags,
-                     struct tsm_csv_known *known, struct tsm_err *err);
+/* Queries the field names and types and the tag keys of a measurement (of all, if it is empty),
+ * and adds them to `known`. Returns TSM_ENOTFOUND for a missing database or policy. */
+int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, struct tsm_csv_known *known,
+                     struct tsm_err *err);
 
 #endif

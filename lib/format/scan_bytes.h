@@ -3,6 +3,8 @@
 #ifndef TSM_FORMAT_SCAN_BYTES_H
 #define TSM_FORMAT_SCAN_BYTES_H
 
+#include <stdint.h>
+
 #ifdef __SSE2__
 #include <emmintrin.h>
 #endif
@@ -44,6 +46,43 @@ static inline unsigned tsm_bits_of_byte(const char *p, char c)
     unsigned bits = 0;
     for (unsigned i = 0; i < 16; i++)
         bits |= (unsigned)(p[i] == c) << i;
+    return bits;
+#endif
+}
+
+/* The same for 64 bytes. */
+static inline uint64_t tsm_bits64_of_byte(const char *p, char c)
+{
+    return tsm_bits_of_byte(p, c) | (uint64_t)tsm_bits_of_byte(p + 16, c) << 16 |
+           (uint64_t)tsm_bits_of_byte(p + 32, c) << 32 |
+           (uint64_t)tsm_bits_of_byte(p + 48, c) << 48;
+}
+
+/* A bit for each of the 16 bytes at p that is below c, or is no ASCII. */
+static inline unsigned tsm_bits_below(const char *p, char c)
+{
+#ifdef __SSE2__
+    __m128i v = _mm_loadu_si128((const __m128i *)(const void *)p);
+    return (unsigned)_mm_movemask_epi8(_mm_cmplt_epi8(v, _mm_set1_epi8(c)));
+#else
+    unsigned bits = 0;
+    for (unsigned i = 0; i < 16; i++)
+        bits |= (unsigned)((signed char)p[i] < c) << i;
+    return bits;
+#endif
+}
+
+/* A bit for each of the 16 bytes at p that equals the one at q. */
+static inline unsigned tsm_bits_equal(const char *p, const char *q)
+{
+#ifdef __SSE2__
+    __m128i v = _mm_loadu_si128((const __m128i *)(const void *)p);
+    __m128i w = _mm_loadu_si128((const __m128i *)(const void *)q);
+    return (unsigned)_mm_movemask_epi8(_mm_cmpeq_epi8(v, w));
+#else
+    unsigned bits = 0;
+    for (unsigned i = 0; i < 16; i++)
+        bits |= (unsigned)(p[i] == q[i]) << i;
     return bits;
 #endif
 }

@@ -2,41 +2,62 @@
 #ifndef TSM_TABLE_NEEDS_H
 #define TSM_TABLE_NEEDS_H
 
-#include <stdatomic.h>
+#include "table/series/clash.h"
 
-#include "format/line.h"
+/* The name of the tag that numbers the rows of a series and time, which answers do not show. A row
+ * that has only values that the query does not use gets a field of this name instead. */
+#define TSM_CSV_HIDDEN "~row"
 
 enum {
     TSM_CSV_GROUPS = 1,   /* the query groups by the column */
     TSM_CSV_READS = 2,    /* it has another use for it */
     TSM_CSV_COMPUTES = 4, /* a tag cannot serve that use */
-    TSM_CSV_DOUBLED = 8,  /* set by a reader that stores the column as a tag and as a field */
-    TSM_CSV_AS_TAG = 16,  /* only a tag can serve the query, or keep its rows apart */
+    TSM_CSV_AS_TAG = 8,   /* only a tag can serve the query */
 };
 
 struct tsm_csv_needs {
     struct tsm_csv_need {
         struct tsm_str name;
-        atomic_uint uses;
+        unsigned uses;
     } * columns;
     size_t n, cap;
-    bool all; /* the columns that are not listed are needed, too */
-    /* Reading ends with TSM_EUSAGE once a row may have replaced another, so that the caller can
-     * read again with more tags. */
-    bool trial;
+    bool all;      /* the query may use the columns that are not listed, too */
+    bool compares; /* so must the reader, to compare the rows of several files */
+    bool all_tags; /* a wildcard may stand for tags */
+    /* A function follows each series from row to row, so rows of one time clash as in a load. */
+    bool follows_series;
+    bool shows_number; /* the tag that numbers rows is named as by --duplicates keep */
+    /* Whoever gets the points numbers them, if need be. Before each batch of a table, the reader
+     * sets `origin` for that. */
+    bool defers;
+    struct tsm_csv_origin origin;
 };
 
-/* Adds uses to a column that is listed, and returns all its uses; else 0. `needs` may be NULL. */
-unsigned tsm_csv_uses(struct tsm_csv_needs *needs, struct tsm_str name, unsigned add);
+/* Returns the uses of a column, or 0 if it is not listed. `needs` may be NULL. */
+unsigned tsm_csv_uses(const struct tsm_csv_needs *needs, struct tsm_str name);
+
+/* Whether the cells of a field must be read. */
+static inline bool tsm_csv_is_needed(const struct tsm_csv_needs *needs, struct tsm_str name)
+{
+    return !needs || needs->all || needs->compares || tsm_csv_uses(needs, name);
+}
+
+/* Whether a tag must be in the keys. Aggregates do not depend on the series of their rows. */
+static inline bool tsm_csv_is_needed_tag(const struct tsm_csv_needs *needs, struct tsm_str name)
+{
+    return !needs || !needs->defers || needs->all_tags || tsm_csv_uses(needs, name);
+}
+
 /* Whether these uses make a tag of a column. is_field: a load would store it as a field. */
 static inline bool tsm_csv_needs_tag(unsigned uses, bool is_field)
 {
     return uses & (is_field ? TSM_CSV_AS_TAG : TSM_CSV_AS_TAG | TSM_CSV_GROUPS);
 }
-/* For a column that is stored as a tag: returns true if it must also be a field.
- * is_tag: the reader would have made it a tag without the query. */
-bool tsm_csv_doubles(struct tsm_csv_needs *needs, struct tsm_str name, bool is_tag);
-/* Removes the fields that are not needed from settled points. No point loses all its fields. */
-void tsm_csv_prune(struct tsm_csv_needs *needs, struct tsm_points *points);
+
+/* Returns a field that only says that there is such a column. */
+static inline struct tsm_field tsm_csv_placeholder(struct tsm_str name)
+{
+    return (struct tsm_field){.name = name, .type = TSM_BOOLEAN};
+}
 
 #endif

@@ -3,11 +3,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/alloc.h"
 #include "base/time.h"
+#include "table/columns/unit.h"
 #include "table/table.h"
 #include "base/banned.h"
-
-enum { HINTS = 10 }; /* for one file */
 
 void tsm_csv_tell(struct tsm_csv *csv, enum tsm_csv_news news, uint64_t line, const char *fmt, ...)
 {
@@ -15,8 +15,7 @@ void tsm_csv_tell(struct tsm_csv *csv, enum tsm_csv_news news, uint64_t line, co
     struct tsm_buf message = {0};
     va_list ap;
     csv->failed |= news == TSM_CSV_FAILURE;
-    csv->hints += news == TSM_CSV_HINT;
-    if (!csv->context.tell || (news == TSM_CSV_HINT && csv->hints > HINTS))
+    if (!csv->context.tell)
         return;
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
@@ -35,11 +34,13 @@ void tsm_csv_add_retagging(const struct tsm_csv *csv, struct tsm_str measurement
 {
     const bool dash = tsm_str_starts(measurement, TSM_STR("-")) ||
                       tsm_str_starts(field, TSM_STR("-"));
-    tsm_buf_puts(out, "tsm-edit");
-    tsm_buf_str(out, tsm_buf_view(&csv->context.known->location));
-    tsm_buf_puts(out, dash ? " -- field-to-tag" : " field-to-tag");
-    tsm_csv_add_argument(out, measurement.n ? measurement : TSM_STR("MEASUREMENT"));
-    tsm_csv_add_argument(out, field);
+    struct tsm_buf command = {0};
+    tsm_buf_str(&command, tsm_buf_view(&csv->context.known->location));
+    tsm_buf_puts(&command, dash ? " -- field-to-tag" : " field-to-tag");
+    tsm_csv_add_argument(&command, measurement);
+    tsm_csv_add_argument(&command, field);
+    tsm_csv_add_detail(out, "  tsm-edit%s", tsm_buf_cstr(&command));
+    tsm_buf_release(&command);
 }
 
 static void add_word(struct tsm_buf *out, const char *name, const char *value)
@@ -138,7 +139,7 @@ static void add_time(const struct tsm_csv *csv, struct tsm_buf *out)
     add_word(out, "time-format", t->times.format);
     add_word(out, "date-order", t->times.order ? tsm_csv_order_name(t->times.order) : NULL);
     for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        if ((t->times.unit > 1 || csv->opt->times.unit) &&
+        if ((t->numbers || csv->opt->times.unit) &&
             t->times.unit == tsm_precision_unit(tsm_str_of(units[i])))
             add_word(out, "precision", units[i]);
     if (t->times.first_year)
@@ -195,37 +196,86 @@ static void add_units(const struct tsm_csv *csv, struct tsm_buf *out, struct tsm
     /* With several measurements each may have its own. */
     for (size_t i = 0; t->ngroups == 1 && i < t->ncolumns; i++) {
         const struct tsm_csv_kind *k = t->group[0].kinds[i];
-        if (!k || !k->unit_found)
+        if (!k || !(k->unit_found || (!k->unit.n && tsm_type_is_number(k->type) &&
+                                      tsm_csv_is_scalable(k->header_unit))))
             continue;
         tsm_csv_add_name(list, k->name);
-        tsm_buf_printf(list, ":%.*s", TSM_CSV_SHOWN(k->unit));
+        tsm_buf_printf(list, ":%.*s", TSM_CSV_SHOWN(k->unit.n ? k->unit : k->header_unit));
     }
     add_list(out, "units", list);
 }
 
-void tsm_csv_tell_json_decisions(struct tsm_csv *csv)
+/* A name that has several types, in different measurements, is left out. */
+static void add_json_types(const struct tsm_csv *csv, const struct tsm_points *points,
+                           struct tsm_buf *list)
 {
+    struct tsm_map places = {0};
+    struct tsm_field *all = NULL;
+    size_t cap = 0;
+    tsm_buf_str(list, csv->opt->types);
+    for (size_t i = 0; i < points->nfields; i++) {
+        const struct tsm_field *f = &points->fields[i];
+        const uint32_t at = tsm_map_get(&places, f->name, tsm_hash(f->name));
+        if (at == TSM_MAP_NONE) {
+            TSM_GROW(all, (size_t)places.used + 1, cap);
+            all[places.used] = *f;
+            tsm_map_put(&places, f->name, tsm_hash(f->name), places.used);
+        } else if (all && all[at].type != f->type) {
+            all[at].type = TSM_NONE;
+        }
+    }
+    for (size_t i = 0; all && i < places.used; i++) {
+        struct tsm_str key = all[i].name;
+        key.n -= tsm_str_eq(key, TSM_STR("time_")) && csv->table &&
+                 !tsm_csv_column(csv->table, key);
+        if (all[i].type == TSM_NONE || tsm_csv_is_listed(csv->opt->types, key))
+            continue;
+        tsm_csv_add_name(list, key);
+        tsm_buf_printf(list, ":%s", tsm_type_name(all[i].type));
+    }
+    tsm_map_release(&places);
+    tsm_free(all);
+}
+
+void tsm_csv_tell_json_decisions(struct tsm_csv *csv, const struct tsm_points *points)
+{
+    const struct tsm_csv_options *opt = csv->opt;
     const struct tsm_csv_table *t = csv->table;
-    struct tsm_buf out = {0}, tags = {0};
-    add_word(&out, "encoding", csv->opt->encoding);
+    struct tsm_buf out = {0}, list = {0};
+    tsm_buf_printf(&out, "%s: --format jsonl", csv->context.name);
+    add_word(&out, "encoding", opt->encoding);
     if (csv->context.rows.n)
         tsm_csv_add_option(&out, "rows", csv->context.rows);
     if (t)
         add_time(csv, &out);
-    tsm_buf_str(&tags, csv->opt->tags);
-    for (size_t i = 0; t && i < t->ncolumns && !csv->opt->tags.n; i++)
+    else if (opt->time.n)
+        tsm_csv_add_option(&out, "time", opt->time);
+    tsm_buf_str(&list, opt->nulls);
+    add_list(&out, "null", &list);
+    if (opt->measurement.n)
+        tsm_csv_add_option(&out, opt->measurement_column ? "measurement-column" : "measurement",
+                           opt->measurement);
+    tsm_buf_str(&list, opt->tags);
+    for (size_t i = 0; t && i < t->ncolumns && !opt->tags.n; i++)
         if (t->columns[i].role == TSM_CSV_TAG)
-            tsm_csv_add_name(&tags, t->columns[i].name);
-    add_list(&out, "tags", &tags);
-    if (csv->opt->file_tag.n)
-        tsm_csv_add_option(&out, "file-tag", csv->opt->file_tag);
-    tsm_csv_tell(csv, TSM_CSV_DECIDED, 0, "--format jsonl%s", tsm_buf_cstr(&out));
+            tsm_csv_add_name(&list, t->columns[i].name);
+    add_list(&out, "tags", &list);
+    tsm_buf_str(&list, opt->fields);
+    add_list(&out, "fields", &list);
+    add_json_types(csv, points, &list);
+    add_list(&out, "types", &list);
+    if (opt->file_tag.n)
+        tsm_csv_add_option(&out, "file-tag", opt->file_tag);
+    if (opt->duplicates)
+        add_word(&out, "duplicates", opt->duplicates == TSM_CSV_KEEP_ALL ? "keep" : "last");
+    if (csv->context.tell)
+        csv->context.tell(csv->context.ctx, TSM_CSV_DECIDED, tsm_buf_cstr(&out));
     for (struct tsm_str rest = csv->context.remarks; rest.n;) {
         const struct tsm_str remark = tsm_csv_take_until(&rest, '\n');
         tsm_csv_tell(csv, TSM_CSV_REMARK, 0, "%.*s", (int)remark.n, remark.p);
     }
     tsm_buf_release(&out);
-    tsm_buf_release(&tags);
+    tsm_buf_release(&list);
 }
 
 void tsm_csv_tell_decisions(struct tsm_csv *csv)
@@ -254,23 +304,48 @@ void tsm_csv_tell_decisions(struct tsm_csv *csv)
     tsm_buf_release(&list);
 }
 
-/* ---- at the end ------------------------------------------------------------------------------ */
-
-void tsm_csv_tell_losses(struct tsm_csv *csv)
+/* Appends the options that the cells have proved, and that a later file may leave open. */
+static void add_proofs(const struct tsm_csv *csv, struct tsm_buf *out)
 {
-    if (csv->hints > HINTS) {
-        unsigned more = csv->hints - HINTS;
-        csv->hints = 0;
-        tsm_csv_tell(csv, TSM_CSV_HINT, 0, "there are %u more hints; -v shows the types", more);
-    }
-    csv->hints = 0;
-    if (csv->valueless)
-        tsm_csv_tell(csv, TSM_CSV_HINT, 0, "%" PRIu64 " %s no value to store", csv->valueless,
-                     csv->valueless == 1 ? "row has" : "rows have");
-    if (csv->dropped)
-        tsm_csv_tell(csv, TSM_CSV_HINT, 0,
-                     "%" PRIu64 " %s taken for \"no value\" before %s column had a value; "
-                     "--types NAME:string stores them as text",
-                     csv->dropped, csv->dropped == 1 ? "word was" : "words were",
-                     csv->dropped == 1 ? "its" : "their");
+    const struct tsm_csv_options *opt = csv->opt;
+    const struct tsm_csv_table *t = csv->table;
+    struct tsm_buf list = {0};
+    if (csv->context.rows.n && !opt->rows.n)
+        tsm_csv_add_option(out, "rows", csv->context.rows);
+    if (!t || t->maker)
+        return;
+    if (!opt->time.n && (t->time == TSM_CSV_NO_COLUMN || t->nparts ||
+                         tsm_csv_time_name(t->columns[t->time].name) != TSM_CSV_NAMES_TIME))
+        tsm_csv_add_time_columns(t, out);
+    if (t->times.order && !opt->times.order)
+        add_word(out, "date-order", tsm_csv_order_name(t->times.order));
+    add_word(out, "time-zone", opt->times.zone.name ? NULL : t->times.zone.name);
+    if (!opt->decimal && csv->comma_seen != csv->point_seen && t->shape.separator != ',')
+        add_word(out, "decimal", csv->comma_seen ? "," : ".");
+    if (!opt->units.n)
+        add_units(csv, out, &list);
+    for (size_t i = 0; i < t->ncolumns; i++)
+        if (t->columns[i].promoted)
+            tsm_csv_add_name(&list, t->columns[i].name);
+    add_list(out, "tags", &list);
+    tsm_buf_release(&list);
+}
+
+void tsm_csv_tell_if_first(struct tsm_csv *csv, const struct tsm_point *first)
+{
+    struct tsm_csv_known *known = csv->context.known;
+    const struct tsm_str name = tsm_unescape(tsm_series_measurement(first->raw_key),
+                                             TSM_MEASUREMENT_SPECIALS, &csv->arena);
+    if (!csv->context.stores || !csv->context.tell ||
+        tsm_csv_known_stored(known, name, TSM_STR("")) || known->unsure ||
+        tsm_csv_known_name(known, name, TSM_STR(""))->begun)
+        return;
+    struct tsm_buf out = {0};
+    tsm_csv_known_name(known, name, TSM_STR(""))->begun = true;
+    tsm_buf_printf(&out, "%s: detected for the new measurement '%.*s':", csv->context.name,
+                   TSM_CSV_SHOWN(name));
+    const size_t bare = out.len;
+    add_proofs(csv, &out);
+    csv->context.tell(csv->context.ctx, TSM_CSV_FIRST, out.len > bare ? tsm_buf_cstr(&out) : "");
+    tsm_buf_release(&out);
 }

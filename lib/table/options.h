@@ -58,8 +58,6 @@ struct tsm_csv_options {
     struct tsm_str time;
     struct tsm_str zone_column;
     struct tsm_csv_time times;
-    /* Numbers in the column "time", or in that of `time`, are nanoseconds whatever their size. */
-    bool nanoseconds;
 
     struct tsm_csv_needs *needs; /* table/needs.h; NULL unless the input is read for a query */
 };

@@ -1,11 +1,8 @@
 /* table/reader.c: makes the tables of a file, and settles its pieces. */
-#include <unistd.h>
-
 #include "base/alloc.h"
+#include "format/line_fit.h"
 #include "table/json/json.h"
 #include "table/needs.h"
-#include "table/series/files.h"
-#include "table/series/history.h"
 #include "table/series/series.h"
 #include "base/banned.h"
 
@@ -19,12 +16,11 @@ static int begin_table(struct tsm_csv *csv, struct tsm_str text, size_t at, stru
     int rc = tsm_csv_read_header(csv, t, text, at, rows, err);
     if (rc == TSM_OK)
         rc = tsm_csv_find_time(csv, t, rows, err);
-    if (rc == TSM_OK) {
-        tsm_csv_find_sums(csv, t, rows);
+    if (rc == TSM_OK)
         rc = tsm_csv_assign_roles(csv, t, rows, err);
-    }
     if (rc != TSM_OK) {
         tsm_csv_table_free(t);
+        rc = tsm_csv_ask(&csv->questions, csv->opt->types, rc, err);
         return tsm_err_wrap(err, rc, "%s:%llu", csv->context.name, (unsigned long long)line);
     }
     if (csv->table && !t->maker && csv->tables <= TSM_CSV_ODD_SHOWN)
@@ -39,9 +35,6 @@ static void release_sample(struct tsm_csv *csv)
 {
     tsm_buf_release(&csv->header);
     tsm_buf_release(&csv->sample);
-    if (csv->context.rest.size)
-        close(csv->context.rest.fd);
-    csv->context.rest.size = 0;
 }
 
 static int begin_first_table(struct tsm_csv *csv, struct tsm_err *err)
@@ -136,52 +129,46 @@ static int parse_again(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t 
     return rc;
 }
 
-static void settle_points(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line)
+static void settle_times(struct tsm_csv *csv, struct tsm_csv_part *part)
 {
     const struct tsm_csv_note *notes = (const struct tsm_csv_note *)(void *)part->notes.data;
-    for (size_t i = 0; i < part->points->n; i++) {
-        struct tsm_point *p = &part->points->points[i];
-        if (csv->table->counts_time)
-            p->time += (int64_t)(csv->points + i);
-        tsm_csv_settle_local_time(csv, p, notes[i].later, line + p->line);
-        struct tsm_csv_seen before;
-        enum tsm_csv_repeat is = tsm_csv_note_row(&csv->repeats, notes[i].series, p->time,
-                                                  notes[i].fields, notes[i].values, &before);
-        if (is != TSM_CSV_NEW)
-            tsm_csv_handle_repeat(csv, part, i, is == TSM_CSV_REPEAT ? &before : NULL, line);
+    const size_t n = part->notes.len / sizeof *notes;
+    struct tsm_point *points = part->points->points;
+    for (size_t i = 0; csv->table && csv->table->counts_time && i < part->points->n; i++) {
+        csv->arrival = points[i].time > csv->arrival ? points[i].time : csv->arrival + 1;
+        points[i].time = csv->arrival;
     }
+    for (size_t i = 0; i < n; i++)
+        tsm_csv_settle_local_time(csv, &points[notes[i].point], notes[i].later);
+    if (part->points->n && (!n || notes[n - 1].point + 1 < part->points->n))
+        csv->in_hour = false;
 }
 
-static int settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
-                  struct tsm_err *err)
+/* A query's hints at misspelt names must know the columns that were not read. */
+static void add_placeholders(const struct tsm_csv *csv, struct tsm_points *points)
 {
-    if (csv->json)
-        return tsm_jsonl_settle(csv->json, part, line, err);
+    const struct tsm_csv_table *t = csv->table;
+    struct tsm_point *p = points->points;
+    TSM_GROW(points->fields, points->nfields + p->nfields + t->ncolumns, points->capfields);
+    struct tsm_field *fields = points->fields + points->nfields;
+    memcpy(fields, points->fields + p->first_field, p->nfields * sizeof *fields);
+    for (const struct tsm_csv_column *c = t->columns; c < t->columns + t->ncolumns; c++)
+        if ((c->role == TSM_CSV_FIELD || c->role == TSM_CSV_UNREAD_TAG) &&
+            !tsm_csv_is_needed(csv->opt->needs, c->name) && c->name.n <= UINT8_MAX &&
+            tsm_line_is_plain(TSM_STR("m"), c->name) && !tsm_str_eq(c->name, TSM_STR("time")))
+            fields[p->nfields++] = tsm_csv_placeholder(tsm_arena_str(&points->arena, c->name));
+    p->first_field = (uint32_t)points->nfields;
+    points->nfields += p->nfields;
+}
+
+static int settle_rows(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
+                       struct tsm_err *err)
+{
     const struct tsm_csv_outcome *o = &part->outcome;
     int rc = holds(csv, o) ? TSM_OK : parse_again(csv, part, line, err);
-    if (rc == TSM_OK && csv->repeats.counting) /* its number decides which row a point replaces */
-        settle_points(csv, part, line);
-    if (rc == TSM_OK)
-        rc = tsm_csv_check_history(csv, part->points, err);
     if (rc != TSM_OK)
         return rc;
-    if (!csv->repeats.counting)
-        settle_points(csv, part, line);
-    if (o->hasty && !o->hasty->told) {
-        tsm_csv_tell(csv, TSM_CSV_HINT, 0,
-                     "'%.*s' began with text, so its numbers are stored as strings; --null names "
-                     "words for no value",
-                     TSM_CSV_SHOWN(o->hasty->name));
-        o->hasty->told = true;
-    }
-    csv->points += part->points->n;
-    if (o->rounded_line && !csv->told_of_rounding)
-        tsm_csv_tell(csv, TSM_CSV_LOSS, line + o->rounded_line,
-                     "a whole number loses its last digits, as its field is stored as floats; "
-                     "so may those of later rows");
-    csv->told_of_rounding |= o->rounded_line > 0;
     csv->valueless += o->valueless;
-    csv->dropped += o->dropped;
     tsm_csv_add_odd_lines(csv, o->odd, line);
     csv->awaits_header |= o->used < part->text.n;
     part->text = o->used ? tsm_str(part->text.p + o->used, part->text.n - o->used) : part->text;
@@ -193,12 +180,20 @@ static int settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
 int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
                    struct tsm_err *err)
 {
-    int rc = settle(csv, part, line, err);
-    if (rc == TSM_OK)
-        rc = tsm_csv_settle_among_files(csv, part->points, line, err);
-    if (rc == TSM_OK && csv->opt->needs && csv->opt->needs->trial &&
-        (csv->repeated.n || csv->unchecked.n || csv->replacing.n || csv->uncompared))
-        return tsm_err_set(err, TSM_EUSAGE, "rows may replace each other");
+    int rc = csv->json ? tsm_jsonl_settle(csv->json, part, line, err)
+                       : settle_rows(csv, part, line, err);
+    if (rc != TSM_OK)
+        return rc;
+    settle_times(csv, part);
+    rc = tsm_csv_settle_series(csv, part, line, err);
+    if (rc == TSM_OK && !csv->points && part->points->n)
+        tsm_csv_tell_if_first(csv, part->points->points);
+    if (rc == TSM_OK && !csv->points && part->points->n && csv->table && csv->opt->needs &&
+        csv->table->name_column == TSM_CSV_NO_COLUMN)
+        add_placeholders(csv, part->points);
+    csv->points += part->points->n;
+    if (csv->context.live) /* Its end may never come. */
+        tsm_csv_tell_clash(csv);
     return rc;
 }
 
@@ -211,12 +206,13 @@ bool tsm_csv_may_resume(const struct tsm_csv *csv)
 {
     if (csv->json && tsm_jsonl_may_need_reload(csv->json))
         return false;
-    return csv->tables <= 1 && !csv->awaits_header && !csv->in_hour && !csv->repeats.counting;
+    return csv->tables <= 1 && !csv->awaits_header && !csv->in_hour &&
+           csv->opt->duplicates != TSM_CSV_KEEP_ALL;
 }
 
 bool tsm_csv_has_failed(const struct tsm_csv *csv)
 {
-    return csv->failed || tsm_csv_has_clashed(csv) || csv->doubt;
+    return csv->failed || csv->clashes;
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */
@@ -243,10 +239,6 @@ struct tsm_csv *tsm_csv_open(const struct tsm_csv_options *opt, const struct tsm
     csv->layout = *layout;
     csv->context = *context;
     csv->complete = complete;
-    if (opt->file_tag.n) /* the tag names the source, so no label is taken for another one */
-        csv->checked = (struct tsm_csv_period){true, INT64_MIN, INT64_MAX};
-    csv->repeats.memory = context->memory;
-    csv->repeats.counting = opt->duplicates == TSM_CSV_KEEP_ALL;
     tsm_buf_str(&csv->header, header);
     tsm_buf_str(&csv->sample, sample);
     csv->zones = tsm_csv_zones_new();
@@ -260,24 +252,26 @@ void tsm_csv_close(struct tsm_csv *csv)
 {
     if (!csv)
         return;
-    if (csv->json) {
+    if (csv->valueless)
+        tsm_csv_tell(csv, TSM_CSV_REMARK, 0, "%llu %s no value to store",
+                     (unsigned long long)csv->valueless,
+                     csv->valueless == 1 ? "row has" : "rows have");
+    if (csv->json)
         tsm_jsonl_close(csv->json);
-    } else if (csv->table) {
-        tsm_csv_tell_losses(csv);
-        tsm_csv_report_repeats(csv);
+    else if (csv->table)
         tsm_csv_report_odd_lines(csv);
-    }
-    tsm_csv_end_among_files(csv);
+    tsm_csv_tell_clash(csv);
+    if (csv->context.tell)
+        csv->context.tell(csv->context.ctx, TSM_CSV_CLOSED, "");
     tsm_csv_table_free(csv->table);
     release_sample(csv);
     tsm_buf_release(&csv->preface);
     tsm_map_release(&csv->types);
     tsm_map_release(&csv->kind_places);
-    tsm_map_release(&csv->field_bits);
     tsm_free(csv->kinds);
     tsm_csv_zones_free(csv->zones);
     tsm_csv_hour_release(&csv->hour);
-    tsm_csv_repeats_release(&csv->repeats);
+    tsm_buf_release(&csv->first_clash);
     tsm_arena_release(&csv->arena);
     pthread_rwlock_destroy(&csv->lock);
     tsm_free(csv);

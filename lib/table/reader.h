@@ -17,22 +17,16 @@
 #include "format/line.h"
 #include "table/columns/known.h"
 #include "table/csv/layout.h"
-#include "table/series/repeats.h"
+#include "table/series/clash.h"
 
 enum tsm_csv_news {
     TSM_CSV_DECIDED, /* the options that say what was decided, quoted for a shell */
-    TSM_CSV_REMARK,  /* follows those, where they are shown: what no option says, as unread lines */
-    TSM_CSV_HINT,    /* something may not be as the user wants it */
-    TSM_CSV_LOSS,    /* something of the file will not be found in the database */
-    TSM_CSV_FAILURE, /* the same, because of a wrong decision: the load has failed */
-    TSM_CSV_ADVICE,  /* nothing is wrong, but later files may need an option */
-};
-
-/* What the files of a load have written, for table/series/files.h. */
-struct tsm_csv_run {
-    struct tsm_csv_repeats seen;
-    struct tsm_csv_period *times; /* of each finished file */
-    size_t n, cap;
+    TSM_CSV_REMARK,  /* belongs to those: what no option says, such as the lines that are no rows */
+    TSM_CSV_FIRST,   /* the file begins a measurement; what was detected, or an empty message */
+    TSM_CSV_HINT,    /* an option may not be as the user wants it */
+    TSM_CSV_FAILURE, /* because of an option nothing was loaded */
+    TSM_CSV_REMEDY,  /* what would load rows that were rejected, with choices (table/choice.h) */
+    TSM_CSV_CLOSED,  /* nothing more is told of this file; the message is empty */
 };
 
 /* The file, and where its points go. */
@@ -44,21 +38,20 @@ struct tsm_csv_context {
     bool live;           /* they get tsm_csv_part.now instead */
     bool document;       /* the JSON lines were made of documents */
     struct tsm_str rows, remarks; /* of those, as in struct tsm_json_findings */
-    bool collected;               /* a pipe that is read as a file, so its rows arrive at once */
-    size_t memory;                /* for finding rows that replace each other */
-    /* The text behind the sample, if pread(2) gives it; else size is 0. fd is taken over. */
-    struct tsm_csv_rest {
-        int fd;
-        uint64_t from, size; /* of the file */
-    } rest;
-    struct tsm_csv_repeats *samples; /* shared by the files of a load; NULL: there is only one */
-    struct tsm_csv_run *run;         /* the same */
+    bool stores;                  /* the points go into a database, and stay */
+    size_t memory;                /* for examining the sample */
+    struct tsm_csv_run *run;      /* from tsm_csv_run_for(), for all files of the load */
     struct tsm_csv_known *known;
     void (*tell)(void *ctx, enum tsm_csv_news news, const char *message);
     void *ctx;
 };
 
 struct tsm_csv;
+
+/* Makes the checker of rows for the files of a load, or returns NULL if its options need none.
+ * alone: the load has one file. */
+struct tsm_csv_run *tsm_csv_run_for(const struct tsm_csv_options *opt, struct tsm_csv_known *known,
+                                    bool alone, size_t memory);
 
 /* Borrows the options. sample: the whole records after the header that are there; complete: the
  * file has no more. */
@@ -87,17 +80,15 @@ struct tsm_csv_part {
     void *ctx;
 
     uint32_t lines;       /* of the piece before text */
-    struct tsm_buf notes; /* struct tsm_csv_note for each point */
+    struct tsm_buf notes; /* struct tsm_csv_note for some points */
     struct tsm_csv_outcome {
         uint64_t table, decisions; /* by which it was parsed; table 0: it was not */
         bool undecided;            /* it met a value whose type is open, and stopped */
         bool guessed;              /* it met a word for "no value" in such a column */
         size_t used;               /* of text: up to a further header */
         uint32_t lines;            /* the same */
-        uint64_t valueless, dropped;
+        uint64_t valueless;
         struct tsm_csv_odd_lines odd[TSM_CSV_ODD_KINDS];
-        uint32_t rounded_line;      /* the first with a whole number that a float has rounded */
-        struct tsm_csv_kind *hasty; /* a string field that has got a number */
     } outcome;
 };
 
@@ -116,7 +107,7 @@ struct tsm_str tsm_csv_header(const struct tsm_csv *csv);
 /* Whether a later run could go on behind the rows that were settled. It would know neither a
  * further header, nor which half of a repeated hour has come, nor the numbers of duplicates. */
 bool tsm_csv_may_resume(const struct tsm_csv *csv);
-/* Whether a wrong decision has lost values so far. A later run must read the whole file. */
+/* Whether rows were left out that other options would load. A later run must read the whole file. */
 bool tsm_csv_has_failed(const struct tsm_csv *csv);
 
 #endif

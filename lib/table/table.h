@@ -8,13 +8,14 @@
 #include <pthread.h>
 
 #include "table/choice.h"
+#include "table/questions.h"
 #include "table/reader.h"
-#include "table/series/repeats.h"
 #include "table/time/hour.h"
 
 enum tsm_csv_role {
     TSM_CSV_FREE, /* so far; in the end such a column is not read */
     TSM_CSV_IGNORED,
+    TSM_CSV_UNREAD_TAG, /* the query does not use it */
     TSM_CSV_TAG,
     TSM_CSV_TAGS, /* "host=a,region=eu" */
     TSM_CSV_FIELD,
@@ -36,11 +37,9 @@ struct tsm_csv_column {
     struct tsm_str format;   /* of that spelling */
     const char *time_format; /* as for strptime(3), or NULL */
 
-    uint64_t bit;            /* of the name, in sets of fields */
-    bool listed, stored;     /* as a field: by --fields; in the measurement */
-    bool promoted;           /* to a tag, because rows would clash */
-    struct tsm_str constant; /* the cell of a field in all rows of the sample, or empty */
-    bool label;              /* that could name a series */
+    bool listed, stored; /* as a field: by --fields; in the measurement */
+    bool promoted;       /* to a tag, because rows would clash */
+    bool proposed;       /* it stays a field, although as a tag it would keep rows apart */
 };
 
 /* How the cells of a field of a measurement are read. What is decided stays so. */
@@ -52,16 +51,16 @@ struct tsm_csv_kind {
     unsigned known; /* bits of table/columns/known.h */
     /* The decimal mark by which 1.234 is read, and 1,234; 0: such a cell is ambiguous. */
     char point_by, comma_by;
-    bool either_point, either_comma; /* the sample has such a cell */
-    bool takes_commas;               /* 1,5 is a number */
-    struct tsm_str unit;             /* that its numbers may have */
-    bool unit_found;                 /* in the cells; else it was given */
-    struct tsm_str header_unit;      /* the unit that a row below the header names, or empty */
-    bool converts;                   /* plain numbers are converted from header_unit to unit */
-    bool dropped;  /* while the type was open, many plain words were taken for no value */
-    bool unmarked; /* no cell had either mark so far: the three above are decided by the first */
-    bool hasty;    /* it has strings because of its first few cells */
-    bool told;     /* of that; only for the thread that settles */
+    bool takes_commas;          /* 1,5 is a number */
+    struct tsm_str unit;        /* that its numbers may have */
+    bool unit_found;            /* in the cells; else it was given */
+    struct tsm_str header_unit; /* the unit that a row below the header names, or empty */
+    bool converts;              /* plain numbers are converted from header_unit to unit */
+    bool dropped;  /* while the type was open, a word such as None was taken for no value */
+    bool unmarked; /* no cell had either mark so far: the marks above are decided by the first */
+    /* The cells that a string field rejects, because its first cells have misled: numbers with a
+     * decimal mark, all numbers, or all text because of `dropped`. */
+    enum { TSM_CSV_NO_CELLS, TSM_CSV_MARKED_NUMBERS, TSM_CSV_NUMBERS, TSM_CSV_TEXTS } rejects;
     struct tsm_csv_tally *tally; /* while it is being decided */
 };
 
@@ -83,7 +82,6 @@ struct tsm_csv_table {
     bool fills;               /* a row may lack named columns, too */
     size_t nlast;             /* then a row without a line end needs so many cells */
     enum tsm_csv_odd skips;   /* lines up to this kind are passed over */
-    struct tsm_str sums;      /* a record of totals that has a time */
     bool named_as_totals;     /* rows begin with a word such as "Max", which is a label then */
     struct tsm_map names;
     enum tsm_csv_maker maker;
@@ -94,11 +92,12 @@ struct tsm_csv_table {
     size_t parts[TSM_CSV_TIME_PARTS], nparts; /* columns that continue the text of the time */
     size_t time, zone_column; /* TSM_CSV_NO_COLUMN, as the following: there is none */
     struct tsm_csv_time times;
-    struct tsm_str time_guess; /* options that would give the rows their whole time */
     bool times_known;
     bool arrivals;    /* a row may have an empty time, and gets that of its arrival */
-    bool intervals;   /* the time is a start, whose end or day has a column, too */
-    bool dates_only;  /* the times are dates, and nothing tells the unit of a number among them */
+    bool intervals;   /* the time is a start, whose end has a column, too */
+    bool numbers;     /* the times are numbers, whose unit was detected */
+    bool takes_1970;  /* a number may be a time in 1970 */
+    bool takes_zero;  /* the number 0 may */
     bool counts_time; /* each row arrives a nanosecond after the last, so it replaces none */
     size_t measurement_column, tags_column, name_column, value_column;
     struct tsm_str measurement, measurement_key; /* without such a column; the second is escaped */
@@ -107,13 +106,7 @@ struct tsm_csv_table {
         size_t column;
     } * tags; /* in the order of a series key */
     size_t ntags;
-    /* For table/series/series.h. */
-    bool guessed;     /* nobody has said what a series is */
-    uint64_t shared;  /* as in tsm_csv_keys */
-    uint64_t leading; /* the bits of the first fields, which each table of a file may repeat */
-    uint64_t cleared; /* the last line of the rows that were compared cell by cell */
-    bool *changed;    /* for each column: a row that clashes has another label than the sample */
-    const char *number_tag; /* for duplicates; NULL: they replace each other */
+    bool guessed; /* nobody has said what a series is */
 
     /* For each measurement (and field name) that was met: the kind of each column, or NULL. */
     struct tsm_map groups;
@@ -124,16 +117,10 @@ struct tsm_csv_table {
     struct tsm_arena arena;
 };
 
-enum { TSM_CSV_LABEL_BITS = 0xfff }; /* of tsm_csv_note.values: measured numbers leave them alone */
-/* In a table with leading fields, these bits of tsm_csv_note.values depend on no other field. */
-#define TSM_CSV_LEADING_BITS UINT32_C(0xfff00000)
-
-/* What settling needs to know about a point. */
+/* A point whose local time happens twice or never. */
 struct tsm_csv_note {
-    uint64_t series; /* a hash, with the field's name if a column has that */
-    uint64_t fields; /* bits */
-    int64_t later;   /* as of tsm_csv_time() */
-    uint32_t values; /* a hash, if the series are guessed */
+    size_t point;
+    int64_t later; /* as of tsm_csv_time() */
 };
 
 struct tsm_csv {
@@ -156,7 +143,7 @@ struct tsm_csv {
     uint64_t tables, decisions;  /* how many there were */
 
     /* Only for the thread that settles. */
-    struct tsm_map kind_places, field_bits;
+    struct tsm_map kind_places;
     struct tsm_csv_kind **kinds;
     size_t nkinds, capkinds;
     bool point_seen, comma_seen; /* as the decimal mark of some column */
@@ -164,30 +151,18 @@ struct tsm_csv {
     unsigned nulls_seen;         /* a bit for each of the usual words */
     struct tsm_csv_odd_lines odd[TSM_CSV_ODD_KINDS];
     struct tsm_buf preface; /* annotations of the header that is awaited */
-    bool told_of_sentinel;
+    struct tsm_csv_questions questions;
     bool awaits_header;
     bool failed; /* TSM_CSV_FAILURE was told */
-    unsigned hints;
     struct tsm_csv_hour hour;
-    bool told_of_rounding, told_of_skipped;
-    bool told_of_hour, in_hour; /* the second: the last point is in it */
-    bool misread;               /* another reading would have avoided some clash */
-    struct tsm_csv_repeats repeats;
-    struct tsm_csv_count {
-        uint64_t n, line; /* of the first */
-    } repeated, clashes, unchecked;
-    uint64_t points;
-    uint64_t doubt;         /* the line of an unchecked row that is likely to clash */
-    const char *clash_zone; /* would explain all clashes */
-    uint64_t valueless, dropped;
-    /* For table/series/files.h. */
-    struct tsm_csv_period settled;
-    struct tsm_csv_count replacing; /* rows that change values of an earlier file */
-    bool uncompared;                /* others may do so, too */
-    const char *remedy;
-    /* For table/series/history.h. */
-    struct tsm_csv_period checked; /* points of these times need no comparison with stored rows */
-    bool unusual_order;            /* only the dates of the sample have shown their order */
+    bool in_hour;    /* the last point is in it */
+    int64_t arrival; /* the last time that a table with counts_time has given */
+    uint64_t points, valueless;
+    const char *number_tag;
+    bool drops_tags;            /* so rows of different tables cannot complete each other */
+    bool checked;               /* the first rows have passed the search for clashes */
+    uint64_t clashes;           /* rows that were rejected for that */
+    struct tsm_buf first_clash; /* its message, until it is told */
 };
 
 void tsm_csv_tell(struct tsm_csv *csv, enum tsm_csv_news news, uint64_t line, const char *fmt, ...)
@@ -205,6 +180,7 @@ struct tsm_csv_scan {
     uint32_t lines;      /* before rest */
     const char *sound;   /* the text up to here is known to be UTF-8 without NUL */
     struct tsm_arena *arena;
+    bool usual; /* the cells of a row need nothing but tsm_csv_split_usual() */
 
     struct tsm_str record;
     uint32_t line;
@@ -259,11 +235,6 @@ void tsm_csv_suggest_time(const struct tsm_str *a, const struct tsm_str *b, size
 bool tsm_csv_suggest_clock(const struct tsm_csv_shape *shape, struct tsm_str rows,
                            const char **names);
 
-/* ---- sums.c ---- */
-
-/* Sets t->sums, when the times are known. */
-void tsm_csv_find_sums(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows);
-
 /* ---- annotation.c ---- */
 
 bool tsm_csv_is_annotation(struct tsm_str record);
@@ -284,7 +255,7 @@ int tsm_csv_read_header(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
                         size_t at, struct tsm_str rows, struct tsm_err *err);
 /* Tells which lines around the first header are no rows. */
 void tsm_csv_remark_on_header(struct tsm_csv *csv);
-/* rows: a sample. csv->table is the table before. */
+/* rows: a sample. csv->table is the table before; without one, doubts stay in csv->questions. */
 int tsm_csv_find_time(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                       struct tsm_err *err);
 int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
@@ -294,8 +265,8 @@ void tsm_csv_add_measurement(struct tsm_buf *key, struct tsm_str name);
 
 /* ---- types.c ---- */
 
-/* Decides the kinds of all fields that have a value in the rows up to the next header. With err an
- * ambiguous number is an error; else its row is rejected later. */
+/* Decides the kinds of all fields that have a value in the rows up to the next header. With err a
+ * doubt is an error, which asks all of csv->questions; else its rows are rejected later. */
 int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struct tsm_err *err);
 
 /* Appends the options that would load a row whose trimmed cell does not fit the field k. */
@@ -324,15 +295,13 @@ void tsm_csv_nulls_seen(const struct tsm_csv *csv, struct tsm_buf *out);
 
 /* ---- hour.c ---- */
 
-/* Handles a local time that a clock change skips or repeats. `later` is from tsm_csv_time(). */
-void tsm_csv_settle_local_time(struct tsm_csv *csv, struct tsm_point *p, int64_t later,
-                               uint64_t line);
+/* Handles a local time that a clock change repeats. `later` is from tsm_csv_time(). */
+void tsm_csv_settle_local_time(struct tsm_csv *csv, struct tsm_point *p, int64_t later);
 
 /* ---- rows.c ---- */
 
 /* Parses non-empty text as a number or boolean of f->type. */
 bool tsm_csv_read_plain(struct tsm_str s, struct tsm_field *f);
-uint32_t tsm_csv_hash_value(const struct tsm_field *f, uint64_t seed);
 /* Parses part->text by the present table, and sets part->outcome. */
 void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part);
 
@@ -343,7 +312,7 @@ void tsm_csv_add_name(struct tsm_buf *list, struct tsm_str name);
 /* Appends " --option LIST", with one more item NAME:VALUE than the user has given. */
 void tsm_csv_add_item(struct tsm_buf *out, const char *option, struct tsm_str given,
                       struct tsm_str name, struct tsm_str value);
-/* Appends the shell command that turns a stored field into a tag. */
+/* Appends to a message, as a line, the command that turns a stored field into a tag. */
 void tsm_csv_add_retagging(const struct tsm_csv *csv, struct tsm_str measurement,
                            struct tsm_str field, struct tsm_buf *out);
 void tsm_csv_add_time_columns(const struct tsm_csv_table *t, struct tsm_buf *out); /* --time */
@@ -351,7 +320,9 @@ void tsm_csv_add_time_columns(const struct tsm_csv_table *t, struct tsm_buf *out
 void tsm_csv_add_renaming(const struct tsm_csv *csv, const struct tsm_csv_table *t,
                           struct tsm_buf *out);
 void tsm_csv_tell_decisions(struct tsm_csv *csv);
-void tsm_csv_tell_json_decisions(struct tsm_csv *csv);
-void tsm_csv_tell_losses(struct tsm_csv *csv);
+/* points: the first ones of the input, which show the types. */
+void tsm_csv_tell_json_decisions(struct tsm_csv *csv, const struct tsm_points *points);
+/* Tells what was detected, if the first point of the file begins a measurement. */
+void tsm_csv_tell_if_first(struct tsm_csv *csv, const struct tsm_point *first);
 
 #endif

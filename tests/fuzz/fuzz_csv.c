@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/time.h"
 #include "table/reader.h"
 
 struct outcome {
@@ -35,8 +36,8 @@ static void forget(void *ctx)
 
 static void hear(void *ctx, enum tsm_csv_news news, const char *message)
 {
-    (void)ctx, (void)news;
-    require(*message, "news has a text");
+    (void)ctx;
+    require(*message || news == TSM_CSV_FIRST || news == TSM_CSV_CLOSED, "news has a text");
 }
 
 static void take_points(const struct tsm_points *points, struct tsm_buf *out)
@@ -52,8 +53,12 @@ static struct outcome load(const struct tsm_csv_options *opt, const struct tsm_c
 {
     struct outcome o = {0};
     struct tsm_csv_known known = {0};
-    const struct tsm_csv_context context = {
-        .name = "f", .stem = TSM_STR("my m"), .now = 42, .known = &known, .tell = hear};
+    const struct tsm_csv_context context = {.name = "f",
+                                            .stem = TSM_STR("my m"),
+                                            .now = 1800000000 * TSM_SEC,
+                                            .run = tsm_csv_run_for(opt, &known, true, 1 << 20),
+                                            .known = &known,
+                                            .tell = hear};
     struct tsm_str rows = tsm_str(text.p + layout->rows, text.n - layout->rows);
     struct tsm_csv *csv = tsm_csv_open(opt, layout, tsm_str(text.p, layout->rows),
                                        tsm_str(rows.p, sampled ? rows.n : 0), sampled, &context);
@@ -83,6 +88,7 @@ static struct outcome load(const struct tsm_csv_options *opt, const struct tsm_c
         tsm_buf_release(&parts[i].notes);
     }
     tsm_csv_close(csv);
+    tsm_csv_run_free(context.run);
     tsm_csv_known_release(&known);
     return o;
 }
@@ -108,8 +114,9 @@ static void read_file(const struct tsm_csv_options *opt, struct tsm_str text)
     size_t cut = tsm_csv_records(&layout.shape, tsm_str(rows.p, rows.n * 2 / 3));
     require(cut == 0 || rows.p[cut - 1] == '\n', "whole records end with a newline");
     struct outcome whole = load(opt, &layout, text, 0, true, false);
-    compare(whole, load(opt, &layout, text, cut, true, true), whole.one_header,
-            "parts give the same");
+    /* A row that clashes refuses the file if it is in the first piece, and else is rejected. */
+    compare(whole, load(opt, &layout, text, cut, true, true),
+            whole.one_header && (opt->duplicates || !whole.failed), "parts give the same");
     compare(load(opt, &layout, text, cut, false, false), load(opt, &layout, text, cut, false, true),
             true, "parsing ahead changes nothing");
 }
@@ -130,6 +137,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .decimal = data[0] & 64 ? ',' : '\0',
         .columns = data[1] & 1 ? TSM_STR("t,v,") : TSM_STR(""),
         .nulls = data[1] & 2 ? TSM_STR("-1,x") : tsm_str(NULL, 0),
+        .duplicates = (data[1] >> 4) % 3,
         .times = {.unit = data[0] & 128 ? 1000000000 : 0, .format = formats[data[1] >> 2 & 3]},
     };
     read_file(&opt, text);

@@ -46,6 +46,7 @@ static struct tsm_buf load(const struct tsm_csv_options *opt, bool live, struct 
                                             .stem = TSM_STR("my m"),
                                             .now = 1800000000 * TSM_SEC,
                                             .live = live,
+                                            .run = tsm_csv_run_for(opt, &known, true, 1 << 20),
                                             .known = &known};
     struct tsm_csv *csv = tsm_csv_open(opt, &layout, TSM_STR(""), text, true, &context);
     const struct tsm_str pieces[] = {{text.p, cut}, {text.p + cut, text.n - cut}};
@@ -62,6 +63,7 @@ static struct tsm_buf load(const struct tsm_csv_options *opt, bool live, struct 
         tsm_buf_release(&part.notes);
     }
     tsm_csv_close(csv);
+    tsm_csv_run_free(context.run);
     for (size_t i = 0; i < points.n; i++) {
         if (live) /* Times of arrival differ from run to run. */
             points.points[i].time = 0;
@@ -87,13 +89,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .tags = tsm_str_of(data[0] & 2 ? "a,b c" : ""),
         .types = tsm_str_of(data[0] & 4 ? "v:integer,x:string,y:boolean,z:unsigned" : ""),
         .time = tsm_str_of(data[0] & 8 ? "d,t" : ""),
-        .duplicates = data[0] & 16 ? TSM_CSV_KEEP_ALL : 0,
+        .duplicates = data[0] & 16   ? TSM_CSV_KEEP_ALL
+                      : data[0] & 64 ? 0
+                                     : TSM_CSV_KEEP_LAST,
         .nulls = tsm_str_of(data[0] & 128 ? "-1,x" : ""),
     };
     const char *end = memrchr(text.p, '\n', text.n * 2 / 3);
     struct tsm_buf whole = load(&opt, data[0] & 32, text, 0);
     struct tsm_buf cut = load(&opt, data[0] & 32, text, end ? (size_t)(end + 1 - text.p) : 0);
-    require(tsm_str_eq(tsm_buf_view(&whole), tsm_buf_view(&cut)), "pieces give the same");
+    /* A row that clashes refuses the file if it is in the first piece, and else is rejected. */
+    require(!opt.duplicates || tsm_str_eq(tsm_buf_view(&whole), tsm_buf_view(&cut)),
+            "pieces give the same");
     tsm_buf_release(&whole);
     tsm_buf_release(&cut);
     return 0;

@@ -88,15 +88,15 @@ rows() {
     check "$(printf '2024-03-0%s,1,2\\n' {1..9})time,v,w\n2024-04-05,3,4\n" 'v=3,w=4'
 }
 
-@test "numbers as times get their unit by their size; with -f csv they stay nanoseconds, with a hint" {
+@test "a number is Unix time in the unit that gives a recent year, also with -f csv" {
     for time in 1709625600 1709625600000 1709625600000000 2024030508; do
         table "time,v\n$time,1\n"
         [[ $status -eq 0 && -z $output ]]
     done
     [ "$(stored)" = 'm v=1 1709625600000000000' ]
-    table 'time,v\n1709625600000,2\n' -f csv
-    [[ $status -eq 0 && $output == *"are in 1970"*"--precision ms"* ]]
-    [ "$(stored | tail -n 1)" = 'm v=2 1709625600000' ]
+    table 'time,v\n1709625600000,2\n' -f csv --duplicates last
+    [[ $status -eq 0 && -z $output ]]
+    [ "$(stored)" = 'm v=2 1709625600000000000' ]
 }
 
 @test "rows that do not fit the header are rejected, and not read in another way" {
@@ -108,12 +108,13 @@ rows() {
 
 @test "loggers: units below the header, a header as a comment, a zone in the header" {
     table 'TOA5,x\nTIMESTAMP,BattV\nTS,Volts\n,Avg\n2024-03-05 08:15,12.5\n'
-    [[ $status -eq 0 && $output != *"passed over"* ]]
+    [[ $status -eq 0 && $output == *"the preamble is passed over: line 1"* ]]
+    run -0 tsm-ingest m.csv
+    [ -z "$output" ]
     run -0 tsm-ingest -n m.csv
     [[ $output == *"the words below the header are passed over: lines 3 to 4"* ]]
     table 'installed,timestamp,v\n2020-01-01,1709626501,1\n' --fields v
     table '"Date Time, GMT-05:00",v\n2024-03-05 03:15:02,2\n'
-    [[ $output == *"read with --time-zone -05:00"* ]]
     table ',0\n2024-03-05 08:15:03,3\n'
     [ "$(stored | cut -d' ' -f2- | xargs)" = '0=3 1709626503000000000 BattV=12.5 1709626500000000000 v=1 1709626501000000000 v=2 1709626502000000000' ]
     table '#YY,v\n2024,1\n' -n
@@ -143,10 +144,15 @@ rows() {
     has_rows 4
 }
 
-@test "a local time that clocks skip is reported once" {
-    table 'time,v\n2024-03-31 01:59,1\n2024-03-31 02:10,2\n2024-03-31 02:20,3\n' -q --time-zone Europe/Berlin
-    [[ $status -eq 0 && ${#lines[@]} -eq 1 && $output == *"m.csv:3: this local time does not exist"* ]]
-    has_rows 3
+@test "a local time that clocks skip is refused, or after the sample rejected" {
+    table 'time,v\n2024-03-31 01:59,1\n2024-03-31 02:10,2\n' --time-zone Europe/Berlin
+    [[ $status -eq 2 && $output == *"02:10 does not exist"* ]]
+    has_rows 0
+    { echo time,v && yes '2024-03-31 01:59,' | head -n 70000 && echo '2024-03-31 02:10,2'; } >m.csv
+    run -3 tsm-ingest --time-zone Europe/Berlin m.csv
+    [[ $output == *'m.csv:70002:'*'clocks skip this local time'* ]]
+    table 'time,v\n2018-11-04,1\n' -b day --time-zone America/Sao_Paulo # it has no midnight
+    [ "$(stored day)" = 'm v=1 1541300400000000000' ]
     table 'time,v\n2024-03-31 01:59:59,1\n2024-03-31 03:00,2\n' -q --time-zone Europe/Berlin
     [[ $status -eq 0 && -z $output ]]
 }
@@ -159,13 +165,14 @@ rows() {
 
 @test "rows that replace each other, and rows without a time, are reported, also with -q" {
     table 'time,room,v\n2024-03-05,a,1\n2024-03-06,a,1\n2024-03-05,b,2\n2024-03-06,b,2\n,sum,6\n' -q --fields room,v
-    [[ $status -eq 3 && $output == *"m.csv:4: this row replaces"*"(2 in all)"*"--tags"* ]]
+    [[ $status -eq 2 && $output == *"m.csv:4: this row has the series and time of line 2"* ]]
+    run -3 tsm-ingest -q --fields room,v --duplicates last m.csv
     [[ $output == *"1 line was rejected"* ]]
     table 'time,a,b\n2024-03-07,1,\n2024-03-07,,2\n'
     [[ $status -eq 0 && -z $output ]]
     table 'a,b\n1,2\n' -q
-    [[ $status -eq 0 && $output == *"no column resembles a time"* ]]
-    has_rows 4
+    [[ $status -eq 2 && $output == *"--time now"* ]]
+    has_rows 3
 }
 
 @test "the measurement tells tags and types" {
@@ -217,7 +224,7 @@ rows() {
     printf 'Logger 7\nwhen;v;w\n' >&7
     printf '2024-03-05 08:15;1,5;ERR\n' >&7
     wait_until has_rows 2
-    printf '2024-03-05 08:16;2;7\n2024-03-05 08:17;3;8' >&7
+    printf '2024-03-05 08:16;2;7\n2024-03-05 08:16;2;OK\n2024-03-05 08:17;3;8' >&7
     wait_until has_rows 3
     kill $!
     wait $! || status=$?
@@ -225,7 +232,7 @@ rows() {
     [ "$status" -eq 1 ]
     [ "$(stored | head -n 1)" = 'm v=1.5,w="ERR" 1709626500000000000' ]
     has_rows 3
-    grep -q "'w' began with text" log
+    grep -q "began with text, but now has a number: 7.*--types w:string" log
 }
 
 @test "wrong options for CSV write nothing" {

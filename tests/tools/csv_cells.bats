@@ -2,6 +2,7 @@
 # tests/tools/csv_cells.bats: CSV with units, odd lines, preambles, annotations.
 # shellcheck disable=SC2016 # tables have dollar signs
 bats_require_minimum_version 1.5.0
+load choices
 load ../lib/testbed
 
 setup() {
@@ -51,7 +52,7 @@ names() {
 
 # bats test_tags=quick
 @test "a unit that all numbers of a column have is taken off" {
-    reads 'time,p\n@,31.25 W\n@,[N/A]\n@,0\n@,-4 W\n' 'p=31.25 p=0 p=-4'
+    reads 'time,p\n@,31.25 W\n@,[N/A]\n@,0\n@,-4 W\n' 'p=31.25 p=0 p=-4' --units p:W
     reads 'time;p\n@;1.234,5°C\n@;1.240°C\n' 'p=1234.5 p=1240'
     reads 'time,p\n@,"$1,200.50"\n@,-$3\n@,($4)\n' 'p=1200.5 p=-3 p=-4'
     reads 'time,p\n@,"1,5%"\n' 'p=1.5'
@@ -60,35 +61,41 @@ names() {
         table "time,p\n@,$name\n"
         gave 0 "p=\"$name\""
     done
-    names '--units p:Main' p=7
+    again --units p:Main
+    gave 0 p=7
 }
 
 # bats test_tags=quick
 @test "another unit is converted or rejected, and a string field keeps its units" {
     table 'time,p\n@,900 W\n@,1.001 kW\n@,2.5 MW\n'
-    gave 0 'p="900 W" p="1.001 kW" p="2.5 MW"'
+    gave 2 ''
     names '--units p:W' 'p=900 p=1001 p=2500000'
     run -2 tsm-ingest m.csv # the field has numbers now
-    [[ $output == *'--units p:UNIT'* ]]
+    [[ $output == *'--units p:W'* ]]
     run tsm-ingest --units p:W m.csv
     gave 0 'p=900 p=1001 p=2500000'
     table 'time,p\n@,512 MiB\n@,1.5 GiB\n@,3 V\n' --units p:MiB
     gave 3 'p=512 p=1536'
     again --units q:W
     gave 2 ''
-    table 'time,p\n@,1.5K\n@,2M\n'
-    names '--units p:1' 'p=1500 p=2000000'
+    table 'time,p\n@,1.5K\n@,2M\n' --units p:1
+    gave 0 'p=1500 p=2000000'
     table 'time,p\n@,5 W\n' --types p:string
     run tsm-ingest m.csv
     gave 0 'p="5 W"'
+    run -2 tsm-ingest --units p:W m.csv
+    table 'time,p\n,kW\n@,1.5\n' -v
+    [[ $output == *'--units p:kW'* ]]
+    again --units p:W
+    gave 0 p=1500
 }
 
-@test "words for no value leave the type open; it is a failure if they were text" {
+@test "words for no value leave the type open; text that follows None is rejected" {
     table 'time,a,b\n@,1,---\n@,2,NA\n@,3,No Data\n'
     gave 0 'a=1 a=2 a=3'
     { echo time,a,b && seq -f %.0f,1,none 1600000000 1600050000 && echo 1600050001,1,rain; } >m.csv
     again --memory 32M
-    [[ $status -ne 0 && $output == *'again with --types b:string'* ]]
+    [[ $status -eq 3 && $output == *'again with --types b:string'* ]]
 }
 
 @test "a sample that speaks against the usual reading of numbers stores nothing" {
@@ -188,7 +195,7 @@ names() {
 }
 
 @test "the headers of influx write: types, defaults, formats and further columns" {
-    table 'k|measurement,room|tag|hall,n|long|7,x|ignored,t|dateTime:number\nair,,,1,5\n'
+    table 'k|measurement,room|tag|hall,n|long|7,x|ignored,t|dateTime:number\nair,,,1,5\n' --precision ns
     [ "$(points)" = 'air,room=hall n=7i 5' ]
     reads 't|dateTime;a|double:,.;b|boolean:on:off;d|duration
 @;1.234;on;-1m2.5s\n@;1,234;off;3ms\n' \
@@ -212,7 +219,7 @@ names() {
     gave 3 v=-2i
     reads 'time,note\n@,(1)\n' 'note="(1)"'
     table 'time,v\n@,1\n@,<0.5\n'
-    [[ $output == *'to discard these values, give --null'* ]]
+    [[ $output == *'to discard such cells, give --null'* ]]
     table 'time,p\n@,1 W\n@,x\n@,2 W\n'
     [[ $output == *'--units p:W'* ]]
 }
@@ -220,43 +227,81 @@ names() {
 @test "a checkpoint does not pass over the rows that a failed load has lost" {
     { echo timestamp,room,v && seq -f %.0f,a,1 1600000000 1600050000; } >m.csv
     echo 1600000000,b,2 | cat m.csv - | gzip -1 >m.csv.gz
-    run -1 tsm-ingest --memory 32M --checkpoint place m.csv.gz
-    run -1 tsm-ingest --memory 32M --checkpoint place m.csv.gz
-    run -0 tsm-ingest --memory 32M --checkpoint place --tags room m.csv.gz
+    run -3 tsm-ingest --memory 32M --checkpoint place m.csv.gz
+    run -3 tsm-ingest --memory 32M --checkpoint place m.csv.gz
+    eval "$(choice 1) && $(choice 2)"
     [ "$(points | grep -c ^m,room=)" -eq 50002 ]
     { echo timestamp,b && seq -f %.0f,none 1600000000 1600050000 && echo 1600050001,rain; } >n.csv
-    run -1 tsm-ingest --memory 32M --checkpoint place n.csv
+    run -3 tsm-ingest --memory 32M --checkpoint place n.csv
     run -0 tsm-ingest --memory 32M --checkpoint place --types b:string n.csv
     [ "$(points | grep -c '^n ')" -eq 50002 ]
 }
 
-@test "rejected duplicates are not offered for a load that would replace stored rows" {
+@test "a rejected duplicate, when it is corrected, replaces no stored row" {
     table 'time,v\n2024-01-01,1\n2024-01-01,x\n' --duplicates keep --rejects bad.csv
-    [[ $status -eq 3 && $output == *'correct them in m.csv'* && $output != *'to load bad.csv'* ]]
+    [[ $status -eq 3 && $output == *'to load bad.csv again'*'--duplicates keep'* ]]
+    sed -i s/x/2/ bad.csv
+    tsm-ingest --measurement m --duplicates keep bad.csv
+    [ "$(points | cut -d' ' -f1,2 | xargs)" = 'm v=1 m,duplicate=2 v=2' ]
 }
 
-@test "a further file has the unit and the hours of the one before" {
-    printf 'time,p\n2024-01-01,900 W\n' >first.csv
-    table 'time,p\n@,1.2 kW\n' --measurement m first.csv
-    gave 0 'p=900 p=1200'
-    run -2 tsm-ingest -q m.csv
-    [[ $output == *'if the field has another one so far'*'give --units p:kW or, if they are in W, --units p:W'* ]]
+@test "a query needs no --units, and no option for a column that it does not use" {
+    printf 'time;p;x\n2024-01-01;900 W;1.200\n' >a.csv
+    printf 'time;p;x\n2024-01-02;1.5 kW;1.300\n' >b.csv
+    printf 'time;p;x\n2024-01-03;3 V;1\n' >c.csv
+    run -0 tsm-query -f line --measurement m 'SELECT sum(p) FROM m' a.csv b.csv
+    [ "$output" = 'm sum=2400 0' ]
+    run -3 tsm-query -f line --measurement m 'SELECT sum(p) FROM m' a.csv c.csv
+    [[ $output == *'is W, not V'* ]]
+    run -2 tsm-query -f line 'SELECT sum(x) FROM a' a.csv
+    run -0 eval "$(choice 2)"
+    [ "$output" = 'a sum=1200 0' ]
+}
+
+# Each line has a table, and the fields that each offered command stores.
+@test "each command that a doubt about cells offers stores its reading" {
+    local line refusal n
+    while IFS='|' read -r -u 4 -a line; do
+        table "${line[0]}"
+        gave 2 ''
+        refusal=$output
+        for ((n = 1; n < ${#line[@]}; n++)); do
+            rm -rf data
+            run eval "$(choice $n "$refusal")"
+            gave 0 "${line[n]}"
+        done
+    done 4<<'END'
+time,p,q\n@,1.5 kW,2 V\n|p=1.5,q=2|p="1.5 kW",q="2 V"
+time\tv\n@\t1.200\n|v=1.2|v=1200
+time,v\n@,"1,5"\n|v=1.5|v="1,5"
+time,v\n@,-9999\n@,1\n|v=1|v=-9999 v=1
+time,p,z\n@,2.5 W,007\n|p=2.5,z=7|p="2.5 W",z=7|p=2.5,z="007"|p="2.5 W",z="007"
+END
+}
+
+@test "a stored field neither rounds whole numbers nor takes fractions as strings unasked" {
+    tsm-ingest <<<'m f=1,s="off" 1'
+    printf 'time,f\n2024-01-01,9007199254740993\n' >m.csv
+    run -3 tsm-ingest m.csv
+    [[ $output == *'--types f:float'* ]]
+    printf 'time,s\n2024-01-01,1.5\n' >m.csv
+    run -2 tsm-ingest m.csv
+    eval "$(choice 1)"
+    [ "$(points | tail -n 1)" = 'm s="1.5" 1704067200000000000' ]
+}
+
+@test "stored rows do not make an hour a part of the time" {
     table 'date,hour,v\n2024-01-01,0,1\n2024-01-01,1,2\n'
     printf 'date,hour,v\n2024-01-01,2,3\n' >m.csv
-    run tsm-ingest m.csv
+    run -2 tsm-ingest m.csv
+    run eval "$(choice 1)"
     gave 0 'v=1 v=2 v=3'
 }
 
-@test "totals with a time are known by their sums, and a label is no word for totals" {
+@test "numbers that add up do not make a row one of totals, and a label is no word for totals" {
     rows="date;v\n$(printf '2024-01-0%s;1,5\\n' 1 2 3 4 5)"
-    for day in 1 5; do
-        reads "${rows}2024-01-0$day;7,5\n" 'v=1.5 v=1.5 v=1.5 v=1.5 v=1.5'
-        again -n
-        [[ $output == *'totals and comments are passed over: line 7'* ]]
-    done
-    again --duplicates last
-    gave 0 'v=1.5 v=1.5 v=1.5 v=1.5 v=7.5'
-    reads "${rows}2024-01-05;7,6\n" 'v=1.5 v=1.5 v=1.5 v=1.5 v=7.6'
+    table "${rows}2024-01-05;7,5\n"
+    gave 2 ''
     reads "${rows}2024-01-06;7,5\n" 'v=1.5 v=1.5 v=1.5 v=1.5 v=1.5 v=7.5'
     reads 'who,time,v\nAda,@,1\nMax,,1\n' 'v=1,who="Ada"'
     table 'who,time,v\nMax,@,1\nMax,,2\n'
@@ -278,10 +323,11 @@ names() {
     [[ $output == *'--columns c1,c2,c3 m.csv' ]]
 }
 
-@test "a whole reading among close fractions is no sign of thousands" {
-    reads 'time;v\n@;812.345\n@;813\n@;0\n' 'v=812.345 v=813 v=0'
-    reads 'time;v\n@;-12.340\n@;-13\n' 'v=-12.34 v=-13'
-    table 'time;v\n@;813\n@;1.200\n@;812.345\n'
+@test "between semicolons only a cell proves the decimal mark, and no size does" {
+    reads 'time;v\n@;812.345\n@;0.125\n' 'v=812.345 v=0.125'
+    reads 'time;v;w\n@;-12.340;1.5\n' 'v=-12.34,w=1.5'
+    reads 'time,v\n@,950\n@,1.200\n' 'v=950 v=1.2'
+    table 'time;v\n@;812.345\n@;813\n'
     gave 2 ''
 }
 
@@ -296,7 +342,7 @@ names() {
     for other in "v\ny;600;$a;3\ny;601;$b;4" "v\nx;5;$a;3\nx;6;$b;4" \
         "v;u\nx;600;$a;3;7\nx;601;$b;4;8"; do
         table "$first$h;$other\n"
-        [[ $status -eq 1 && $output == *'but other values'* ]]
+        [[ $status -eq 3 && $output == *'series and time of line 2, but another'* ]]
     done
 }
 
@@ -307,7 +353,7 @@ names() {
     while IFS='|' read -r -u 4 text options column advice added fields when; do
         eval "table ${text@Q} $options"
         [[ $status -eq 2 || $status -eq 3 ]]
-        grep -F -e "${column:+"'$column"}" <<<"$output" | grep -qF -e " $advice"
+        [[ $output == *"${column:+"'$column"}"* && $output == *" $advice"* ]]
         eval "again $advice $added"
         gave 0 "$fields"
         [[ -z $when || $(points) == *" $(date -ud "$when" +%s)000000000" ]]
@@ -346,4 +392,49 @@ time,v,w\n@,1,2\n@,3\n|||--short-rows keep||v=1,w=2 v=3
 time,v\n@,1\n@,2\n@,3,4\n|||--long-rows keep||v=1 v=2 column3=4,v=3
 time,v\n@,\xe4\n|||--encoding WINDOWS-1252||v="ä"
 END
+}
+
+@test "names of rows shift no column" {
+    for rows in '"41",@,1,5\n"42",@,2,6' '7,@,1,5\n9,@,2,6' '"a",@,1,5\n"b",@,2,6'; do
+        table "date,v,w\n$rows\n" --fields v
+        gave 0 'v=1 v=2'
+    done
+    table 'date,v\n7,@,1\n@,2\n@,3\n'
+    gave 3 'v=2 v=3'
+    table 'time,v\n"4",1700000000,1\n"5",1700000001,2\n' --precision s
+    [[ $status -ne 0 && $output == *'add a separator before it'* ]]
+    table ',time,v\n"4",1700000000,1\n"5",1700000001,2\n' --fields v
+    gave 0 'v=1 v=2'
+}
+
+@test "a misspelt field does not advance the checkpoint" {
+    table 'time,v,w\n@,1,2\n' --checkpoint saved --fields w,typo
+    gave 2 ''
+    run tsm-ingest --checkpoint saved --fields w,v m.csv
+    gave 0 'v=1,w=2'
+    echo '{"time":1800000000,"v":3,"w":4}' >m.jsonl
+    run -0 tsm-ingest --checkpoint saved --fields w,typo m.jsonl
+    [[ $output == *"no line has a tag or field 'typo'"* ]]
+    run tsm-ingest --checkpoint saved --fields w,v m.jsonl
+    gave 0 'v=1,w=2 v=3,w=4'
+}
+
+@test "a row of units converts integers that come out whole" {
+    printf 'time,v\n,W\n2024-03-01,900\n' >first.csv
+    table 'time,v\n,kW\n@,1\n@,1.001\n@,1.0005\n' --types v:integer --measurement m first.csv
+    [[ $output == *'invalid integer in W: 1.0005 kW'* ]]
+    gave 3 'v=900i v=1000i v=1001i'
+}
+
+@test "line protocol that lands in 1970 gets a hint at the precision" {
+    for pair in s: ms:000 us:000000; do
+        run -0 tsm-ingest -n <<<"m v=1 1700000000${pair#*:}"
+        [[ $output == *"are in 1970"*"--precision ${pair%:*}" ]]
+    done
+    run -0 tsm-ingest -n --precision ms <<<'m v=1 700000001'
+    [[ $output == *'--precision s' ]]
+    for time in '' 5 1000000000 1700000000000000000; do
+        run -0 tsm-ingest -n <<<"m v=1 $time"
+        [ -z "$output" ]
+    done
 }

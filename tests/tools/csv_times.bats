@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/csv_times.bats: how tsm-ingest finds the times of a table, and their zone.
 bats_require_minimum_version 1.5.0
+load choices
 load ../lib/testbed
 
 setup() {
@@ -36,22 +37,30 @@ reads() {
     has_times "$2"
 }
 
-# asks TEXT OPTIONS TIMES: nothing is stored until the options of the message are given.
+# asks TEXT OPTIONS TIMES [OPTIONS TIMES]...: nothing is stored, and the first commands that the
+# message offers have these options and give these times.
 asks() {
+    local refusal n=1
     printf '%b\n' "$1" >m.csv
     ingest
-    [[ $status -eq 2 && $output == *" $2"* && $output != *" or $2"* ]]
-    [ -z "$(find . -name '*.tsm')" ]
-    paste_options "$2"
-    has_times "$3"
+    [[ $status -eq 2 && -z $(find . -name '*.tsm') ]]
+    refusal=$output
+    shift
+    while (($#)); do
+        [ "$(choice $n "$refusal")" = "tsm-ingest $1 m.csv" ]
+        paste_options "$1"
+        has_times "$2"
+        n=$((n + 1))
+        shift 2
+    done
 }
 
 # bats test_tags=quick
 @test "a clock whose name has the stem of the date's belongs to it" {
     reads 'MEETDATUM,MEETTIJD,v\n2024-03-05,08:00:00,1\n2024-03-06,08:00:00,2' \
         '2024-03-05T08:00 2024-03-06T08:00'
-    reads 'MEETDATUM,LOOPTIJD,v\n2024-03-05,08:00:00,1\n2024-03-06,07:10:00,2' \
-        '2024-03-05 2024-03-06'
+    asks 'MEETDATUM,LOOPTIJD,v\n2024-03-05,08:00:00,1' \
+        '--time MEETDATUM,LOOPTIJD' 2024-03-05T08:00 '--time MEETDATUM' 2024-03-05
 }
 
 # bats test_tags=quick
@@ -61,7 +70,7 @@ asks() {
     for month in 2023-10 10/2023 'Oct 2023' 2023M10 202310 2023Q4 10.2023; do
         reads "Month,v\n$month,1" 2023-10-01
     done
-    reads 'Updated,Year,v\n2024-03-05,1990,1\n2024-03-05,1991,2' '1990-01-01 1991-01-01'
+    asks 'Updated,Year,v\n2024-03-05,1990,1\n2024-03-05,1991,2' '--time Year' '1990-01-01 1991-01-01'
     asks 'Year,v\n2001-02,1\n2002-03,2' "--time Year --time-format '%Y-%*'" '2001-01-01 2002-01-01'
     reads 'w,v\n2020-W53,1\n2025-W01,2' '2020-12-28 2024-12-30'
     reads 'id,YYYYMMDD,v\n7,20230410,1' 2023-04-10 -f csv --time YYYYMMDD
@@ -81,15 +90,19 @@ asks() {
     reads 'day,month,year,hour,v\n5,3,2024,1,1\n5,3,2024,24,2' '2024-03-05T01:00 2024-03-06'
     reads 'YY,MM,DD,hh,mm,v\n98,03,05,08,10,1' 1998-03-05T08:10
     reads 'Year,DOY,Time,v\n2024,366,5,1\n2024,366,130,2' '2024-12-31T00:05 2024-12-31T01:30'
-    reads 'date,time,v\n20240305,0,1\n20240305,93001,2' '2024-03-05 2024-03-05T09:30:01'
+    asks 'date,time,v\n20240305,0,1\n20240305,93001,2' \
+        "--time date,time --time-format '%Y%m%d %H%M%S'" '2024-03-05 2024-03-05T09:30:01'
     reads 'Date,Hour,v\n3/15/2024,1,1\n3/15/2024,2,2' '2024-03-15T01:00 2024-03-15T02:00'
     reads 'Date,Time,AM/PM,v\n2024-03-05,12:10,AM,1\n2024-03-05,1:10,PM,2' \
         '2024-03-05T00:10 2024-03-05T13:10'
     reads 'Year,m,d,v\n2024.0,3.0,5.0,1\n2024.0,3.0,6.0,2' '2024-03-05 2024-03-06'
     reads 'x_dt,x_hr,v\n2024-03-05,0,1\n2024-03-05,2,2' '2024-03-05 2024-03-05T02:00'
     reads 'Date,Time,v\n2024-03-05,0930,1' 2024-03-05T09:30
+    reads 'date,time,v\n2024-03-05,14h30,1' 2024-03-05T14:30
     reads 'Date,Time,v\n2024-03-05 00:00:00,0:00,1\n2024-03-06 00:00:00,9:30,2' \
         '2024-03-05 2024-03-06T09:30'
+    asks 'Year,DoY,Hour,v\n2024,3,0.5,1\n2024,3,1,2' "--time Year,DoY,Hour --time-format '%Y %j %H'" \
+        '2024-01-03T00:30 2024-01-03T01:00'
     reads 'a,b,c,d,v\n2024,3,5,8,1' 2024-03-05T08:00 --time a,b,c,d
     printf 'y,d,h,v\n2023,366,1,1\n2023,,1001,2\n2023,1,25,3\n' >m.csv
     ingest --time y,d,h --time-format '%Y %j %H'
@@ -97,7 +110,11 @@ asks() {
 }
 
 @test "columns that only resemble a part of the time stay values" {
-    reads 'Date,Hour,v\n2024-03-05,7,1\n2024-03-06,8,2' '2024-03-05 2024-03-06'
+    asks 'Date,Hour,v\n2024-03-05,7,1' "--time Date,Hour --time-format '%v %H'" 2024-03-05T07:00 \
+        '--time Date' 2024-03-05
+    asks 'date,time,v\n2024-03-05,2pm-ish,1' '--time date' 2024-03-05
+    reads 'date,time,v\n2024-03-05,27.75,1' 2024-03-05
+    [ "$(tsm-query -f line 'SELECT time_ FROM m')" = 'm time_=27.75 1709596800000000000' ]
     reads 'Date,Hour,v\n2024-03-05,7,1\n2024-03-05,8,2' '2024-03-05 2024-03-05' --tags Hour
     reads 'year,month,day,hour,min,max,v\n2024,3,5,8,2,9,1' 2024-03-05T08:00
     reads 'Year,Date,v\n1999,2024-03-05,1' 2024-03-05
@@ -114,38 +131,29 @@ asks() {
         '2024-03-05T09:00 2024-03-05T10:00'
 }
 
-@test "the order of a date follows from the rows or the header, or is asked for" {
-    for days in 24.03.05,24.03.06 03.05.24,03.06.24 05.03.24,06.03.24 03/05/24,03/06/24; do
-        reads "time,v\n${days%,*} 22:00,1\n${days%,*} 23:00,2\n${days#*,} 00:00,3" \
-            '2024-03-05T22:00 2024-03-05T23:00 2024-03-06'
-    done
+@test "the order of a date follows from a cell, the header or dots with a long year" {
     reads 'Date (MM/DD/YYYY),v\n03/05/2024,1' 2024-03-05
-    reads "Date,v\n$(printf '%s,1\n' {1..12}/1/2023 {1,2}/1/2024)" \
-        "$(echo 2023-{01..12}-01 2024-0{1,2}-01)"
     reads 'Date,v\n03.25.2024,1' 2024-03-25
-    reads 'Date,v\n01.01.24,1\n01.02.24,2' '2024-01-01 2024-02-01'
-    reads 'Date,v\n31.12.19,1\n31.12.20,2' '2019-12-31 2020-12-31'
-    asks 'Date,v\n24.03.05,1\n24.03.06,2' '--date-order ymd' '2024-03-05 2024-03-06'
-    asks 'Date,v\n24-Mar-05,1\n24-Mar-06,2' "--time-format '%y-%b-%d'" '2024-03-05 2024-03-06'
-    asks 'Date,v\n1/1/2024,1\n2/1/2024,2\n3/1/2024,3' '--date-order mdy' \
-        '2024-01-01 2024-02-01 2024-03-01'
-}
-
-@test "the warning about dotted dates names each order that fits" {
-    reads 'time,v\n04.08.21 21:00,1' 2021-08-04T21:00
-    ingest
-    [[ $output == *'month, give --date-order mdy; if it is the year, give --date-order ymd' ]]
-    ingest --date-order mdy
-    has_times 2021-04-08T21:00
-    reads 'time,v\n24.08.21 21:00,1' 2021-08-24T21:00
-    ingest
-    [[ $output == *'day first; if it is the year, give --date-order ymd' ]]
+    reads 'Date,v\n03/04/2024,1\n03/25/2024,2' '2024-03-04 2024-03-25'
+    reads 'Date,v\n5-Mar-24,1\n15-Mar-24,2' '2024-03-05 2024-03-15'
     reads 'time,v\n04.08.2021 9:00 PM,1' 2021-08-04T21:00
     ingest
-    [[ $output == *'day first; if it is the month, give --date-order mdy' ]]
-    reads 'time,v\n04.08.2021 21:00,1' 2021-08-04T21:00
-    ingest
-    [ -z "$output" ]
+    [ "$output" = "tsm-ingest: m.csv: detected for the new measurement 'm': --date-order dmy" ]
+}
+
+@test "any other order of a date is asked for, whatever the steps between the rows" {
+    asks 'Date,v\n24.03.05,1' '--date-order dmy' 2005-03-24 '--date-order ymd' 2024-03-05
+    asks 'Date,v\n24-Mar-05,1' '--date-order dmy' 2005-03-24 '--date-order ymd' 2024-03-05
+    asks 'time,v\n3/5/2024 23:00,1\n3/6/2024 0:00,2' \
+        '--date-order mdy' '2024-03-05T23:00 2024-03-06' \
+        '--date-order dmy' '2024-05-03T23:00 2024-06-03'
+}
+
+@test "one refusal settles the doubts about the time and the numbers together" {
+    asks 'Date;v\n24.03.05;1.200' '--date-order dmy --decimal .' 2005-03-24 \
+        '--date-order ymd --decimal .' 2024-03-05 '--date-order dmy --decimal ,' 2005-03-24 \
+        '--date-order ymd --decimal ,' 2024-03-05
+    [ "$(tsm-query -f line 'SELECT v FROM m')" = 'm v=1200 1709596800000000000' ]
 }
 
 @test "an interval of ISO 8601 counts by its start" {
@@ -175,8 +183,10 @@ asks() {
 }
 
 @test "years of two digits, and dates without a year" {
-    reads 'Date,v\n12/31/68,1\n1/1/69,2' '1968-12-31 1969-01-01'
-    asks 'Date,v\n12/31/67,1' "--first-year $(($(date -u +%Y) - 98))" 1967-12-31
+    asks 'Date,v\n12/31/67,1' "--first-year $(($(date -u +%Y) - 98))" 1967-12-31 \
+        '--first-year 1969' 2067-12-31
+    asks '# of 2019\ntime,v\nMar 14 08:00:01,1' \
+        "--time time --time-format '%b %d %K' --first-year 2019" 2019-03-14T08:00:01
     asks 'Month,v\nJan-20,1\nFeb-20,2' '--time Month --time-format %b-%y' '2020-01-01 2020-02-01'
     asks '# of 2019\nMonth,Day,v\n1,2,1\n1,3,2' \
         "--time Month,Day --time-format '%m %d' --first-year 2019" '2019-01-02 2019-01-03'
@@ -193,7 +203,7 @@ asks() {
         day=$(date -u -d "$day days" +%F)
         LC_ALL=C date -d "$day" '+%b %d 14:37:36,1' >m.csv
         ingest --columns date,v
-        paste_options "--columns date,v --time ${output##*give --time }"
+        eval "$(choice 1)" && status=0
         has_times "${day}T14:37:36"
     done
     reads 'time,v,Jun 30\n2024-06-30,1,2' 2024-06-30
@@ -202,6 +212,8 @@ asks() {
 @test "numbers that speak against their usual reading are asked about" {
     asks 'time,v\n0,1\n1709596800,2' '--precision s' '1970-01-01 2024-03-05'
     reads 'time,v\n1.7095968e+09,1' 2024-03-05
+    asks 'time,v\n5,1' '--precision s' 1970-01-01T00:00:05 '--precision ms' 1970-01-01T00:00:00.005
+    asks 'time,v\n3999999999,1' '--precision s' 2096-10-02T07:06:39
     asks 'time,v\n0.25,1' '--precision s' 1970-01-01T00:00:00.25
     asks 'time,v\n45356,1' '--time-format spreadsheet' 2024-03-05
     asks 'time,v\n2024.5,1' '--time-format decimal-year' 2024-07-02
@@ -241,6 +253,9 @@ asks() {
     asks "17,Hill,-5,41.5,-73.5\ntime,v$row" '--time-zone -05:00' 2024-07-15T17:00
     TZ=UTC asks "Time (XYT),v$row" '--time-zone Local' 2024-07-15T12:00
     TZ=UTC asks "# Time zone: ship\ntime,v$row" '--time-zone Local' 2024-07-15T12:00
+    TZ=Asia/Tokyo asks "Local time,v$row" '--time-zone Local' 2024-07-15T03:00
+    asks 'Time (CET/CEST),v\n2024-03-31 02:10,1' '--time-zone +01:00' 2024-03-31T01:10 \
+        '--time-zone UTC' 2024-03-31T02:10
     asks 'time,v\n2024-01-15 12:00 CST,1' '--time-zone America/Chicago' 2024-01-15T18:00
 }
 
@@ -276,21 +291,36 @@ asks() {
     [ "${lines[*]}" = 'log v=1 1704103200000000000 log v=2 1704189600000000000' ]
 }
 
-@test "of several differing times the first is taken, and the others are named" {
-    local day=2024-03-05T notice="from 'creationDate'; for another give --time startDate"
-    printf '%s\n' creationDate,startDate,v "${day}09:00Z,${day}08:00Z,1" >m.csv
+@test "of several times a plain name or the only start wins, but no day over a clock" {
+    local a=2024-03-05T08:00 b=2024-03-05T09:00
+    reads "created,timestamp,v\n$b,$a,1" $a
+    reads "creationDate,startDate,endDate,v\n$b,$a,$b,1" $a
+    reads "date,ts,v\n2024-03-05,$a,1" $a
+    reads "Date,Time,created,v\n2024-03-05,08:00,$b,1" $a
+    asks "creationDate,startDate,v\n$b,$a,1" '--time startDate' $a '--time creationDate' $b
+    asks "date,seen,v\n2024-03-05,$a,1" '--time date' 2024-03-05 '--time seen' $a
+    asks "time,ts,v\n$a,$b,1" '--time time' $a '--time ts' $b
+}
+
+@test "a file without times is refused, but not its query or a live pipe" {
+    printf 'v\n1\n2\n' >m.csv
     ingest
-    [[ $output == *"$notice" ]]
-    has_times ${day}09:00
-    echo "${day}09:00Z,${day}08:30Z,2" >>m.csv
+    [ "$status" -eq 2 ]
+    eval "$(choice 1)"
+    run -0 tsm-query -f line 'SELECT sum(v) FROM m'
+    [ "$output" = 'm sum=3 0' ]
+    run -0 tsm-query -f line 'SELECT sum(v) FROM m' m.csv
+    [ "$output" = 'm sum=3 0' ]
+    run -0 tsm-ingest -f csv --measurement p < <(printf 'v\n1\n')
+    [ "$output" = "tsm-ingest: stdin: detected for the new measurement 'p': --time now" ]
+}
+
+@test "an answer of a database may have times in 1970 if their unit is beyond doubt" {
+    reads 'name,tags,time,v\nm,,0,1' 1970-01-01
+    reads 'name,tags,time,v\nm,,5,1\nm,,1709596800000000000,2' \
+        '1970-01-01T00:00:00.000000005 2024-03-05'
+    asks 'name,tags,time,v\nm,,5,1' '--precision s' 1970-01-01T00:00:05
+    printf 'time,v\n1709596800000000000,1\n1709596860,2\n' >m.csv
     ingest
-    [[ $status -eq 2 && $output == *"$notice"*'same time'*'--time startDate'* ]]
-    ingest --time startDate
-    [ -z "$output" ]
-    echo "${day}09:00Z,${day}08:30Z,3" >>m.csv
-    ingest
-    [[ $status -eq 2 && $output == *'same time'*'--time startDate'* ]]
-    printf '%s\n' startDate,endDate,v "${day}08:00Z,${day}09:00Z,1" >m.csv
-    ingest
-    [ -z "$output" ]
+    [[ $status -eq 3 && $output == *'in 1970: 1709596860'*--precision* ]]
 }

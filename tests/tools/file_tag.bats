@@ -3,6 +3,7 @@
 # shellcheck disable=SC2154 # bats sets $stderr
 bats_require_minimum_version 1.5.0
 load ../lib/testbed
+load choices
 
 setup() { enter_test; }
 
@@ -22,19 +23,22 @@ sums() { tsm-query -f line --measurement m "$SUMS" "$@"; }
 ingest() { tsm-ingest -q -d data -b db --measurement m "$@"; }
 stored() { tsm-query -d data -b db -f line "$SUMS"; }
 
-@test "a file that changes values of another is reported, and wins" {
+@test "a file that changes values of another is refused" {
     rain a.csv 1 2 3 && rain b.csv 1 5 6 && rain a.jsonl 1 2 3 && rain b.jsonl 1 5 6
     local words
-    for words in 'a.csv b.csv' 'a.jsonl b.csv' 'a.csv b.jsonl' '--fields rain a.csv b.csv' \
-        '--duplicates keep a.csv b.csv' '--duplicates keep a.jsonl b.jsonl'; do
+    for words in 'a.csv b.csv' 'a.jsonl b.csv' 'a.csv b.jsonl' '--fields rain a.csv b.csv'; do
         # shellcheck disable=SC2086
-        run -0 --separate-stderr sums -q $words
-        [ "$output" = 'm sum=12 0' ]
-        [[ $stderr == *'warning: b.'*'of an earlier file (2 in all)'*'give --file-tag file' ]]
+        run -2 sums -q $words
+        [[ $output == *' of a.'*", but another 'rain'"* ]]
+        [ "$(eval "$(choice 1)" | xargs)" = 'm,file=a sum=6 0 m,file=b sum=12 0' ]
+        [ "$(eval "$(choice 3)")" = 'm sum=12 0' ]
     done
-    run -0 ingest a.csv b.csv
-    [[ $output == *'b.csv:3: this row replaces'*'new measurement with --file-tag file' ]]
-    [ "$(stored)" = 'm sum=12 0' ]
+    run -2 ingest a.csv b.csv
+    [[ $output == *'b.csv:3: '*'line 3 of a.csv'*'rain=2'* ]]
+    [ "$(stored)" = 'm sum=6 0' ]
+    eval "$(choice 1)"
+    [ "$(stored)" = 'm sum=6 0' ]
+    [ "$(SUMS='SELECT sum(rain) FROM m_by_file' stored)" = 'm_by_file sum=18 0' ]
 }
 
 @test "equal overlaps, further columns, --duplicates last and line protocol get no report" {
@@ -49,7 +53,7 @@ stored() { tsm-query -d data -b db -f line "$SUMS"; }
     [ "$output" = $'m sum=2 0\nm,file=c sum=7 0' ]
     printf 'date,rain\n2024-04-01,1\n2024-04-01,2\n' >twice.csv
     run -0 sums --fields rain a.csv twice.csv
-    [[ $output == *'an earlier one'* && $output != *'earlier file'* ]]
+    [ "$output" = $'m sum=4 0\nm,duplicate=2 sum=2 0' ]
 }
 
 @test "the advised --file-tag keeps all rows, also of files with one name" {
@@ -90,18 +94,18 @@ stored() { tsm-query -d data -b db -f line "$SUMS"; }
     run -2 ingest --file-tag file --tags file a.csv
     run -2 ingest --file-tag rain c.jsonl
     run -2 ingest --file-tag time a.csv
-    run -0 ingest a.csv b.csv
-    [[ $output == *'--file-tag file_' ]]
+    run -2 ingest a.csv b.csv
+    [[ $output == *'--file-tag file_ '* ]]
 }
 
-@test "files that outgrow the memory are still reported" {
+@test "files that outgrow the memory are still compared" {
     { echo time,rain && seq -f %.0f,1 1700000000 1700200000; } >a.csv
-    sed 's/,1$/,2/' a.csv >b.csv
+    sed '100000s/,1$/,2/' a.csv >b.csv
     sed 's/^17/16/' a.csv >older.csv
-    run -0 sums --memory 32M a.csv b.csv
-    [[ $output == *'of an earlier file (at least '* ]]
+    run -2 sums --memory 32M a.csv b.csv
+    [[ $output == *'b.csv:100000: '*'line 100000 of a.csv'* ]]
     run -0 sums --memory 32M a.csv a.csv
-    [[ $output == *'only a part of the earlier files'* ]]
+    [ "$output" = 'm sum=200001 0' ]
     run -0 sums --memory 32M a.csv older.csv
     [ "$output" = 'm sum=400002 0' ]
 }

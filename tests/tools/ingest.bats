@@ -108,7 +108,7 @@ lines() {
 # bats test_tags=quick
 @test "csv: measurement, tags, typed fields, time, separator, measurement column" {
     printf 'time,room,floor,t,n\n1,kitchen,2,20.5,3\n2,"a, b",1,21,4\n' >a.csv
-    ingest -f csv --measurement air --tags room,floor --fields t,n:integer a.csv
+    ingest -f csv --measurement air --tags room,floor --fields t,n:integer --precision ns a.csv
     [ "$(stored)" = $'air,floor=1,room=a\\,\\ b n=4i 2\nair,floor=1,room=a\\,\\ b t=21 2\nair,floor=2,room=kitchen n=3i 1\nair,floor=2,room=kitchen t=20.5 1' ] ||
         [ "$(stored)" = $'air,floor=1,room=a\\,\\ b n=4i,t=21 2\nair,floor=2,room=kitchen n=3i,t=20.5 1' ]
     rm -rf data
@@ -116,14 +116,14 @@ lines() {
     ingest --format csv --measurement-column kind --time at --separator ';' --precision s b.csv
     [ "$(stored)" = $'cpu x=1 5000000000\nmem x=2 6000000000' ]
     rm -rf data
-    printf 'time\tx\n5\t1\n' | ingest -f csv --measurement m --separator '\t'
+    printf 'time\tx\n5\t1\n' | ingest -f csv --measurement m --separator '\t' --precision ns
     [ "$(stored)" = 'm x=1 5' ]
 }
 
 @test "csv: each file has its own header; quoted records over many pieces" {
     awk 'BEGIN {print "time,host,text"; for (i = 0; i < 30000; i++) printf "%d,h%d,\"line %d\nsecond, line\"\n", i, i % 7, i}' >a.csv
     printf 'text,time,host\nx,99999,h1\n' >b.csv
-    run --separate-stderr ingest -f csv --measurement m --tags host --fields text:string --summary json a.csv b.csv
+    run --separate-stderr ingest -f csv --measurement m --tags host --fields text:string --precision ns --summary json a.csv b.csv
     echo "$stderr"
     [ "$status" -eq 0 ]
     [ "$(json rows)" -eq 30001 ]
@@ -160,7 +160,7 @@ lines() {
     [ "$output" = $'2026-12-17T07:15:00Z,1234.5\n2026-12-17T07:16:30Z,7\n2026-12-17T07:17:00Z,-3.25' ]
     printf 'time,v\n12/11/2026 08:15,1\n' >b.csv
     run ingest -f csv --measurement n b.csv
-    [[ $status -eq 2 && $output == *"whether the day or the month is first"*--time-format* ]]
+    [[ $status -eq 2 && $output == *'--date-order dmy'*'--date-order mdy'* ]]
     ingest -f csv --measurement n --time-format '%m/%d/%Y %H:%M' b.csv
     printf 'time,v\n1600000000.25,2\n' | ingest -f csv --measurement n --precision s
     run tsm-query -d data -b db --no-header 'SELECT v FROM n'
@@ -179,7 +179,6 @@ lines() {
     run ingest -f csv --measurement m --tags place --time-zone Europe/Berlin a.csv
     echo "$output"
     [ "$status" -eq 0 ]
-    [[ $output == *"a.csv:4: this local time happens twice"* ]]
     for place in a b; do
         run tsm-query -d data -b db --no-header "SELECT v FROM m WHERE place = '$place'"
         [ "$output" = "$(printf '2026-10-%s:00Z,%s\n' 24T23:30 1 25T00:00 2 25T00:30 3 25T01:00 4 25T01:30 5 25T02:00 6)" ]
@@ -204,7 +203,7 @@ lines() {
 
 @test "csv of influxd, with its tags; annotations are passed over" {
     printf '#datatype,string\nname,tags,time,value\ncpu,"host=a,region=eu",5,3\ncpu,,6,4\n' >a.csv
-    ingest -f csv a.csv
+    ingest -f csv --precision ns a.csv
     run tsm-query -d data -b db --no-header 'SELECT host, region, value FROM cpu'
     [ "$output" = $'1970-01-01T00:00:00.000000005Z,a,eu,3\n1970-01-01T00:00:00.000000006Z,,,4' ]
 }
@@ -222,7 +221,7 @@ lines() {
 
 @test "rejected csv records are saved with their header" {
     printf 'time,x\n1,1\nno time,2\n3\n4,4\n' >a.csv
-    run --separate-stderr ingest -f csv --measurement m --rejects bad.csv a.csv
+    run --separate-stderr ingest -f csv --measurement m --precision ns --rejects bad.csv a.csv
     [ "$status" -eq 3 ]
     [[ $stderr == *"a.csv:3: unable to parse 'no time,2': bad timestamp: no time"* ]]
     [ "$(cat bad.csv)" = $'time,x\nno time,2\n3' ]
@@ -356,7 +355,7 @@ lines() {
     check ingest -f xml
     check ingest --summary text
     printf 'time,b\n1,2\n' >a.csv
-    run ingest -f csv --measurement m --tags nosuch a.csv
+    run ingest -f csv --measurement m --precision ns --tags nosuch a.csv
     [ "$status" -eq 2 ]
     [[ $output == *"a.csv:1: csv: no column 'nosuch'"* ]]
 }

@@ -48,12 +48,12 @@ RECENT='WHERE time > now() - 1d'
 }
 
 @test "short dates, logs of builds and --time keep their times" {
-    piped a '{"date":"22.4.17","v":1}'
+    tsm-ingest -f jsonl --measurement a --date-order dmy <<<'{"date":"22.4.17","v":1}'
     printf '{"Tag":"%d.4.17","v":1}\n' 22 23 >b.jsonl
     piped c '{"build_started":"2017-04-22","v":1}'
     printf '{"build_time":"2017-04-%d","v":1}\n' 22 23 >d.jsonl
     echo '{"build":"2017-04-22","v":1}' >e.jsonl
-    tsm-ingest b.jsonl d.jsonl
+    tsm-ingest --date-order dmy b.jsonl d.jsonl
     tsm-ingest --time build e.jsonl
     gives "SELECT v FROM /./ WHERE time = '2017-04-22'" {a,b,c,d,e}' v=1'
 }
@@ -105,12 +105,20 @@ RECENT='WHERE time > now() - 1d'
     gives 'SELECT * FROM /./' 'k a=1,b=2'
 }
 
-@test "one hint converts all numbers in quotes, however many" {
+@test "-n prints the types of all fields, however many, and numbers in quotes are floats" {
     objects "$(printf '"reading %d":"1.5",' {1..100})"'"n":1,"s":"1"' \
         '"late":"9007199254740993","s":"x"'
-    run -0 tsm-ingest -b first --types n:integer m.jsonl
-    [ "$(grep -c 'in quotes' <<<"$output")" = 1 ]
-    eval "tsm-ingest $(grep -o -e '--types.*' <<<"$output") m.jsonl"
+    run -0 tsm-ingest -n --types n:integer m.jsonl
+    [[ $output == *'n:integer,reading 1:float'*'reading 100:float,s:string,late:string'* ]]
+    eval "tsm-ingest $(grep -o -e '--format.*' <<<"$output") m.jsonl"
     gives 'SELECT "reading 100" AS r, late, n, s FROM m' 'm r=1.5,n=1i,s="1"' \
-        'm late=9007199254740993i,s="x"'
+        'm late="9007199254740993",s="x"'
+}
+
+@test "-n prints the path of a document's rows" {
+    echo '{"a":{"rows":[{"ts":1700000000,"v":1},{"ts":1700000001,"v":2}]}}' >m.json
+    run -0 tsm-ingest -n m.json
+    [[ $output == *'--format jsonl --rows a.rows --time ts '*'--types v:float'* ]]
+    eval "tsm-ingest $(grep -o -e '--format.*' <<<"$output") m.json"
+    gives 'SELECT v FROM m' 'm v='{1,2}
 }

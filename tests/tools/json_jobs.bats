@@ -37,7 +37,8 @@ outcome() {
     rm -rf data rejects
     {
         tsm-ingest -d data -b db --rejects rejects -j "$@" m.jsonl 2>messages || echo "status $?"
-        sort messages # Warnings precede the rejections of their piece, whose size depends on jobs.
+        # Warnings precede the rejections of their piece, whose size depends on jobs.
+        sed 's/ -j [0-9]*//' messages | sort
         cat rejects
         tsm-query -d data -b db -f line 'SELECT * FROM /./ GROUP BY *'
     } | sed 's/"k[0-9]*"/"k"/'

@@ -2,6 +2,7 @@
 # tests/tools/jsonl.bats: how tsm-ingest reads JSON lines.
 bats_require_minimum_version 1.5.0
 load both_ways
+load choices
 load ../lib/testbed
 
 setup() {
@@ -62,22 +63,23 @@ has() {
     tsm-ingest --date-order dmy --time-zone Europe/Berlin b.jsonl
     printf '{"time":%s,"v":1}\n' 1700000000000000001 1700000000 null >c.jsonl
     run -3 tsm-ingest c.jsonl
-    [[ $output == *'another unit'*"no time in 'time'"* ]]
+    [[ $output == *'a time in 1970'*"no time in 'time'"* ]]
     has a,b,c 'a v=1 1700000000123456789' 'b v=1 1712102400000000000' 'c v=1 1700000000000000001'
 }
 
-@test "the outer of two times wins, and N/A does not decide a type" {
+@test "two nested times need --time, and N/A does not decide a type" {
     printf '{"a":{"b":{"ts":1600000000},"ts":%d},"v":%s}\n' 1700000000 '"N/A"' 1700000001 2 >m.jsonl
-    run -0 tsm-ingest m.jsonl
-    [[ $output == *'--types v:string'* ]]
+    run -2 tsm-ingest m.jsonl
+    eval "$(choice 1)"
     has m 'm a_b_ts=1600000000'{,',v=2'}
 }
 
 @test "a file without times needs --time now, and keeps each line" {
     printf '{"v":%d}\n' 1 2 3 >m.jsonl
-    run -3 tsm-ingest m.jsonl
-    [[ $output == *'--time now'* ]]
-    tsm-ingest --time now m.jsonl
+    run -0 tsm-query -f line 'SELECT sum(v) FROM m' m.jsonl
+    [ "$output" = 'm sum=6 0' ]
+    run -2 tsm-ingest m.jsonl
+    eval "$(choice 1)"
     has m 'm v='{1,2,3}
 }
 
@@ -115,16 +117,15 @@ has() {
     has m 'm a="007",b=1.5' 'm a="x"' 'm a="1"'
 }
 
-@test "lines of one time get a tag, or are rejected if they would replace a value" {
+@test "lines of one time get a tag, or are refused if they would replace a value" {
     printf '{"ts":%d,"room":"%s","v":%s}\n' 1700000000 a 1.5 1700000000 b 2.5 >rooms.jsonl
     tsm-ingest rooms.jsonl
     has rooms 'rooms,room=a v=1.5' 'rooms,room=b v=2.5'
     split -l 1 rooms.jsonl
-    run -3 tsm-ingest -f jsonl --measurement files xaa xab
+    run -2 tsm-ingest -f jsonl --measurement files xaa xab
     printf '{"ts":1700000000,"v":%d}\n' 1 1 2 2 >m.jsonl
-    run -3 tsm-ingest m.jsonl
-    [[ $output == *'--duplicates keep'*'2 lines were rejected'* ]]
-    has m 'm v=1'
+    run -2 tsm-ingest m.jsonl
+    [[ $output == *'m.jsonl:2: this row has the series and time of line 1'*'--duplicates keep'* ]]
     tsm-ingest --measurement k --duplicates keep m.jsonl
     has k 'k v=1' 'k,duplicate=2 v=1' 'k,duplicate='{3,4}' v=2'
     tsm-ingest --duplicates last m.jsonl
@@ -137,7 +138,7 @@ has() {
     objects '"room":"b","v":'{3,4}.5
     run -2 tsm-ingest m.jsonl
     [[ $output == *'field-to-tag m room'* ]]
-    eval "${output##*after you run: }"
+    eval "$(choice 1)"
     tsm-ingest m.jsonl
     has m 'm,room=a v='{1,2}.5 'm,room=b v='{3,4}.5
 }
@@ -186,7 +187,7 @@ has() {
 @test "a checkpoint lets the corrected command load all lines" {
     printf '{"ts":1700000000,"v":%d}\n' 1 2 >m.jsonl
     run -1 tsm-ingest --checkpoint place --fields typo m.jsonl
-    run -3 tsm-ingest --checkpoint place m.jsonl
+    run -2 tsm-ingest --checkpoint place m.jsonl
     tsm-ingest --checkpoint place --measurement k --duplicates keep m.jsonl
     has k 'k v=1' 'k,duplicate=2 v=2'
 }
@@ -210,13 +211,12 @@ slowly() {
 @test "two likely times need --time" {
     echo '{"created_at":1700000900,"tst":1700000000}' >m.jsonl
     run -2 tsm-ingest m.jsonl
-    [[ $output == *'name one by --time'* ]]
-    tsm-ingest --time tst m.jsonl
+    eval "$(choice 2)"
     has m "m created_at=1700000900 $T"
 }
 
 @test "a rejected line leaves no types or values behind" {
-    printf '{"ts":1700000000,%s}\n' '"v":1' '"w":1,"v":2' '"w":3' >m.jsonl
+    printf '{"ts":%s}\n' '1700000000,"v":1' '"never","w":"x","v":2' '1700000000,"w":3' >m.jsonl
     run -3 tsm-ingest --fields v,w m.jsonl
     has m 'm v=1,w=3'
     local start='{"name":"k","timestamp":1700000000,"fields":{"v"'

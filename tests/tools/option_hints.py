@@ -12,6 +12,7 @@ ROOT = Path(__file__).resolve().parents[2]
 # The programs that get the messages of these files in lib. The first match counts, else all.
 READERS = {
     r"table/|cli/csv_input|store/engine/load|query/hints": "ingest query",
+    r"query/exec/frames": "query",
     r"edit/|query/change/(canary|edit_plan)": "edit",
     r"backup/(renewal|folder|generations)|client/daemon": "cluster",
     r"backup/rescue": "cluster inspect ship",

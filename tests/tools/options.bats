@@ -277,7 +277,7 @@ loads() {
     rm -rf data
     printf '%b\n' "$1" >c.yaml
     printf 'time,a,b,v\n1,x,y,1\n' |
-        "$BUILD/tsm-ingest" -c c.yaml -d data -b db -f csv --measurement m 2>said
+        "$BUILD/tsm-ingest" -c c.yaml -d data -b db -f csv --precision ns --measurement m 2>said
     "$BUILD/tsm-query" -d data -b db -f line 'SELECT * FROM m'
 }
 

@@ -84,7 +84,7 @@ END
     gives 'SELECT sum(v) FROM m WHERE id > 1 GROUP BY id' '2,0,7'
     gives "SELECT sum(v) FROM m WHERE id = '2' GROUP BY id" '2,0,7'
     table 0,a,1.5,1.5 0,a,2.5,2.5 1,a,1.5,3.5
-    run -2 query 'SELECT sum(v) FROM m' m.csv
+    gives 'SELECT sum(v) FROM m' 0,7.5
     gives 'SELECT sum(v) FROM m GROUP BY id' '1.5,0,5 2.5,0,2.5'
 }
 
@@ -94,17 +94,12 @@ END
     gives 'SELECT sum(v) FROM m GROUP BY id AS i' '1.5,0,5 2.5,0,2'
     gives 'SELECT id, sum(v IS NULL) FROM m GROUP BY id' '1.5,0,1.5,0 2.5,0,2.5,1'
     for format in csv jsonl; do
-        for option in --tags=shop --duplicates=last --fields=v; do
+        for option in --tags=shop --duplicates=keep --fields=v; do
             query $option 'SELECT sum(v) FROM m GROUP BY id' m.$format >got
             [ "$(xargs <got)" = '1.5,0,5 2.5,0,2' ]
         done
         query --input-format $format 'SELECT sum(v) FROM stdin GROUP BY id' - < <(cat m.$format) >got
         [ "$(xargs <got)" = '1.5,0,5 2.5,0,2' ]
-    done
-    table 0,a,1,1 1,a,12345678901234567891,2
-    for file in m.csv m.jsonl; do
-        query --types id:integer 'SELECT sum(v) FROM m GROUP BY id' $file >got
-        [ "$(xargs <got)" = '1,0,1 12345678901234567891,0,2' ]
     done
 }
 
@@ -114,14 +109,47 @@ END
     gives 'SELECT count(v) FROM m GROUP BY status' '200,0,200001 500,0,1'
 }
 
-@test "a hint is given once, also if the file is read again" {
-    for last in 3,a,2,1 2,a,2,1; do
-        table 0,a,1,1 0,b,1,1 2,a,1,1 $last
-        sed -i '1s/^/,/; 2,$s/^/7,/' m.csv
-        run -0 --separate-stderr tsm-query 'SELECT sum(v) FROM m GROUP BY id' m.csv
-        [ "$(grep -c 'counts the rows' <<<"$stderr")" = 1 ]
-        [[ $stderr != *replace* && $output == *,3$'\n'*,1 ]]
+@test "a query sees every row, in the order of the file, and no number" {
+    table 1,a,1,{5,3,3,9,1,2,4,6,7,8,0,11} 2,a,1,1
+    gives 'SELECT count(v), sum(v), median(v) FROM m' 0,13,60,4
+    gives 'SELECT sum(v) FROM m GROUP BY *' 0,60
+    for file in m.csv m.jsonl; do
+        [ "$(tsm-query 'SELECT * FROM m LIMIT 1' $file | head -n 1)" = time,id,shop,v ]
+        [ "$(query 'SELECT v FROM m' $file | cut -d, -f2 | xargs)" = '5 3 3 9 1 2 4 6 7 8 0 11 1' ]
+        [ "$(query 'SELECT cumulative_sum(v) FROM m' $file | tail -n 1)" = 438290,60 ]
+        tsm-query -f line 'SELECT * FROM m' $file | tsm-ingest -q -d "$file.d" -b x
+        [ "$(query -d "$file.d" -b x 'SELECT sum(v) FROM m')" = 0,60 ]
     done
+}
+
+@test "a function that follows a series needs to know what rows of one time are" {
+    table 0,a,1,1 1,a,1,2 1,a,1,3 2,a,1,4 3,a,1,6 3,a,1,6
+    for call in 'increase(v)' 'v - lag(v)' 'difference(v)' 'integral(v)' 'time_weighted_mean(v)'; do
+        run -2 query "SELECT $call FROM m" m.csv
+        [[ $output == *'line 3, but another'*'--duplicates last'* ]]
+    done
+    [ "$(query --duplicates last 'SELECT increase(v) FROM m' m.csv)" = 0,5 ]
+    gives 'SELECT difference(sum(v)) FROM m GROUP BY time(2h)' 438290,10
+}
+
+@test "a range ends with the last row only if the statement has no now()" {
+    printf 'time,v\n%s,0\n%s,1\n' "$(date -ud '30 hours ago' +%FT%TZ)" \
+        "$(date -ud '12 hours ago' +%FT%TZ)" >m.csv
+    [[ $(query 'SELECT time_weighted_mean(v) FROM m WHERE time > now() - 24h' m.csv) == *,0.[45]* ]]
+    [ "$(query 'SELECT count(v) FROM m WHERE time > now() - 24h GROUP BY time(1h)' m.csv | wc -l)" = 25 ]
+    [ "$(query 'SELECT count(v) FROM m GROUP BY time(1h)' m.csv | wc -l)" = 19 ]
+}
+
+@test "random tables give the same answers from frames and from the engine" {
+    python3 "$BATS_TEST_DIRNAME/table_model.py" queries "${SEED:-1}" "${RUNS:-8}"
+}
+
+@test "frames spill, and give way to the engine for a second measurement" {
+    { echo time,name,v && seq -f %.0f,a,2 1700000000 1700600000; } >m.csv
+    [ "$(query --memory 32M 'SELECT sum(v) FROM m' m.csv)" = 0,1200002 ]
+    TMPDIR=/nonexistent run ! query --memory 32M 'SELECT sum(v) FROM m' m.csv
+    printf '%s\n' 1700000000,b,1 1700000000,a,1 >>m.csv
+    [ "$(query --memory 32M --measurement-column name 'SELECT sum(v) FROM a' m.csv)" = 0,1200003 ]
 }
 
 @test "GROUP BY tells files apart" {
@@ -191,13 +219,17 @@ END
     done
 }
 
-@test "columns that the query does not name are still checked and proposed" {
+@test "columns that the query does not name reject no row, and are still proposed" {
     run -0 tsm-query "SELECT v FROM m WHERE shops = 'a'" m.csv
     [[ $output == *"did you mean 'shop'"* ]]
     gives "SELECT sum(v) FROM m WHERE shop =~ /a/ AND id > 3" 0,4
     gives 'SELECT sum(a.v + b.id) FROM (SELECT v FROM m) AS a JOIN (SELECT id FROM m) AS b' 0,29
     table 0,a,1,1 1,a,x,2
-    run -3 query --types id:float 'SELECT sum(v) FROM m' m.csv
+    run -0 query --types id:float 'SELECT sum(v) FROM m' m.csv
+    [ "$output" = 0,3 ]
+    run -3 query --types id:float 'SELECT sum(id) FROM m' m.csv
+    run -0 tsm-query "SELECT sum(v) FROM m WHERE shops = 'a'" m.csv
+    [[ $output == *"did you mean 'shop'"* ]]
 }
 
 @test "columns that the query does not need take no room" {
@@ -218,25 +250,6 @@ END
     printf '%s\n' 'SELECT sum(v) FROM m GROUP BY shop;' exit >typed
     TSM_HISTORY='' PAGER=cat run -0 timeout 60 script -qec 'tsm-query m.csv' /dev/null <typed
     [[ $output == *shop=a*shop=b* && $output != *warning* ]]
-}
-
-@test "floats that the query does not need still clash by value, and reject their rows" {
-    rows() { awk -v n="$1" -v w="$2" 'BEGIN { while (n--) print 1700000000 + n ",1.5," w }'; }
-    { echo time,v,width && rows 100000 2.5; } >base
-    repeated() { # In a pipe, the sample cannot reach these rows.
-        rows 20000 "$1" | cat base - | query --input-format csv 'SELECT count(v) FROM stdin' -
-    }
-    for same in 2.50 25e-1 2.5000000000000000; do
-        repeated $same >got
-        [ "$(<got)" = 0,100000 ]
-    done
-    run ! repeated 2.6
-    [[ $output == *'its answer could be wrong'* ]]
-    printf '%s\n' 1700100000,,1 1700100001,1, 1700100002,1,2.5.1 | cat base - >m.csv
-    run -3 --separate-stderr query 'SELECT count(v) FROM m' m.csv
-    [ "$output" = 0,100001 ]
-    run -3 tsm-query 'SELECT v FROM m WHERE widths > 1' m.csv
-    [[ $output == *"did you mean 'width'"* ]]
 }
 
 @test "a column that tells rows apart keeps its type, and one of the time can group" {

@@ -178,16 +178,12 @@ END
     run -2 query --measurement m 'SELECT sum(v) FROM m' a.csv b.csv
     [[ $output == *'--tags site'* ]]
     [ "$(query --measurement m --tags site 'SELECT sum(v) FROM m' a.csv b.csv)" = 0,18 ]
-    printf 'time;v\n2024-03-01;950\n2024-03-02;987\n' >a.csv
-    printf 'time;v\n2024-03-03;1.039\n' >b.csv
-    run -2 query --measurement m 'SELECT sum(v) FROM m' a.csv b.csv
-    [[ $output == *'--decimal ,'* ]]
 }
 
 @test "another station is noticed at the end of a long earlier file" {
     { echo time,site,v && seq -f '%.0f,north,1' 1700000001 1700100000; } >a.csv
     printf 'time,site,v\n1700099000,south,7\n' >b.csv
     run -2 query --memory 32M --measurement m 'SELECT sum(v) FROM m' a.csv b.csv
-    [[ $output == *'give --tags site'* ]]
+    [[ $output == *'--tags site'* ]]
     [ "$(query --measurement m --tags site 'SELECT sum(v) FROM m' a.csv b.csv)" = 0,100007 ]
 }

@@ -13,7 +13,7 @@ cause='must not contain #!~#'
     [[ $output == *"$cause"* ]]
     printf '%s\n' '#datatype measurement,tag,double,dateTime:number' m,t,v,time \
         'n,a#!~#b,1,1' 'n,a#!~#b,1,2' 'n,a#!~,1,3' 'n,a~,1,4' >rows.csv
-    run -3 tsm-ingest -d data -b d rows.csv
+    run -3 tsm-ingest -d data -b d --precision ns rows.csv
     [[ $output == *"$cause"* ]]
     run -0 tsm-inspect export -q -d data
     [ "$output" = $'m#!~,a=#!~,z=!~#! !~#f#!~#=1 1\nn,t=a~ v=1 4' ]

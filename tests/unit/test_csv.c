@@ -12,6 +12,7 @@
 #include "table/choice.h"
 #include "table/decoding.h"
 #include "table/columns/number.h"
+#include "table/questions.h"
 #include "table/reader.h"
 #include "table/series/repeats.h"
 
@@ -46,7 +47,8 @@ static char *convert(const char *header, const char *rows, struct tsm_csv_option
     if (!opt.time.n && !strstr(header, "time")) /* most of the tests are about other columns */
         opt.time = TSM_STR("now");
     opt.duplicates = TSM_CSV_KEEP_LAST;
-    opt.nanoseconds = opt.has_skip = true;
+    opt.has_skip = true;
+    opt.times.unit = opt.times.unit ? opt.times.unit : 1;
     tsm_buf_printf(&text, "%s\n%s", header, rows);
     assert_int_equal(tsm_csv_find_layout(&opt, tsm_buf_view(&text), true, &layout, &err), TSM_OK);
     struct tsm_csv_part part = {.text = tsm_str_of(rows),
@@ -59,8 +61,7 @@ static char *convert(const char *header, const char *rows, struct tsm_csv_option
                                        part.text, true, &context);
     do {
         if (tsm_csv_settle(csv, &part, 0, &err) != TSM_OK) {
-            struct tsm_str message = tsm_str_of(strchr(err.msg, ' ') + 1);
-            tsm_buf_str(&out, tsm_csv_take_cause(&message));
+            tsm_csv_add_as_line(&out, tsm_str_of(strchr(err.msg, ' ') + 1));
             break;
         }
         add_points(&out, &points);
@@ -165,22 +166,20 @@ static void no_digit_is_lost(void **state)
           "--types v:float to round, or integer: 9007199254740993 (column 'v')" RETYPE "v:string\n",
           M);
     assert_false(tsm_csv_loses_digits(TSM_STR("100000000000000000000000"), 1e23));
-    assert_false(tsm_csv_is_rounded(TSM_STR("1.000000000000000056e-01"), 0.1));
-    assert_true(tsm_csv_is_rounded(TSM_STR("0.10000000000000000001"), 0.1));
 }
 
 static void decimal_marks_come_from_the_column(void **state)
 {
     (void)state;
     CHECK("a;b;c", "1.234,5;0.125;1,234\n1.234;1.234;7\n",
-          "csv: 1,234 in 'c' may have a fraction or thousands: say which mark is before a "
-          "fraction, by --decimal . or --decimal ,",
+          "csv: '1,234' in 'c' may have a fraction or thousands: give --decimal . or --decimal ,",
           M);
     CHECK("a;b;c", "1.234,5;0.125;1,234\n1.234;1.234;7\n",
           "1 m a=1234.5,b=0.125,c=1.234 42\n2 m a=1234,b=1.234,c=7 42\n", M, .decimal = ',');
     CHECK("a,b", "\"1,234\",2.5\n", "1 m a=1234,b=2.5 42\n", M);
-    CHECK("a,b", "\"1,2\",2.5\n", "1 m a=\"1,2\",b=2.5 42\n", M);
-    CHECK("a", "\"+0072,5\"\n", "1 m a=\"+0072,5\" 42\n", M);
+    CHECK("a,b", "\"1,2\",2.5\n",
+          "csv: '1,2' in 'a' may be a number: give --decimal , or --types a:string", M);
+    CHECK("a", "\"+0072,5\"\n", "1 m a=\"+0072,5\" 42\n", M, .decimal = '.');
     CHECK("a;b",
           "\xe2\x88\x92"
           "1 234,5;1'234'567.5\n",
@@ -234,10 +233,13 @@ static void times_have_many_forms(void **state)
         {NULL, "2024-03-05T21:15:00+0100", false},
         {NULL, "2024-03-05 15:15:00.000-05", false},
         {NULL, "2024/3/5 8:15 pm", false},
-        {NULL, "5.3.24, 20:15", false},
+        {NULL, "5.3.2024, 20:15", false},
+        {NULL, "5.3.24, 20:15", true},
+        {"%v:%K", "Mar 5 24:20:15", true},
         {NULL, "Tue, 05 Mar 2024 20:15:00 GMT", false},
         {NULL, "March 5, 2024 12:15 PM PST", false},
-        {NULL, "05-Mar-24 21:15 GMT+1", false},
+        {NULL, "5-Mar-24 21:15 GMT+1", false},
+        {NULL, "05-Mar-24 20:15", true},
         {NULL, "20240305T201500Z", false},
         {NULL, "2024-03-05 21:15:00 +0100 CET", false},
         {NULL, "2024-03-05 14:15 CST", true},
@@ -264,9 +266,8 @@ static void times_have_many_forms(void **state)
     CHECK("time,v", "03/04/2024,1\n13/04/2024,1\n",
           "1 m v=1 1712102400000000000\n2 m v=1 1712966400000000000\n", M);
     CHECK("time,v", "04/13/2024,1\n13/04/2024,1\n",
-          "csv: the dates in 'time', as 04/13/2024, disagree on whether the day or the month is "
-          "first: say "
-          "it with --time-format, or with --date-order dmy or --date-order mdy",
+          "csv: the dates in 'time', as 04/13/2024, disagree on what is first: give --date-order "
+          "dmy or --date-order mdy",
           M);
 }
 
@@ -360,32 +361,36 @@ static void records_end_outside_quotes(void **state)
         assert_int_equal(tsm_csv_records(&shape, tsm_str_of(cases[i].text)), cases[i].n);
 }
 
-/* Against a table of all rows. With little memory repeats are missed, but none is made up. */
-static void repeats_are_found(void **state)
+/* Compares with a count for each key. With little memory most records are in temporary files. */
+static void every_record_is_found_again(void **state)
 {
     (void)state;
-    enum { SERIES = 40, TIMES = 500 };
-    for (unsigned seed = 0; seed < 8; seed++) {
-        struct tsm_csv_repeats r = {.memory = seed % 2 ? 4 << 20 : 20000};
-        uint8_t(*had)[TIMES] = tsm_calloc(SERIES, TIMES);
-        unsigned random = seed, repeats = 0, found = 0;
-        for (int i = 0; i < SERIES * TIMES; i++) {
-            bool ordered = i < (int)seed * 2000;
-            int series = ordered ? i % SERIES : rand_r(&random) % SERIES;
-            int time = ordered ? i / SERIES : rand_r(&random) % TIMES;
-            uint8_t fields = (uint8_t)(1 + rand_r(&random) % 3);
-            uint64_t hash = tsm_hash(tsm_str((const char *)&series, sizeof series));
-            struct tsm_csv_seen before;
-            enum tsm_csv_repeat answer = tsm_csv_note_row(&r, hash, time, fields, 0, &before);
-            bool is = had[series][time] & fields, said = answer == TSM_CSV_REPEAT;
-            assert_true(said == is || (is && r.forgot));
-            had[series][time] |= fields;
-            repeats += is;
-            found += said;
+    enum { KEYS = 3000, RECORDS = 6000 };
+    struct __attribute__((packed)) record {
+        struct tsm_csv_seen head;
+        uint32_t number;
+    };
+    for (unsigned seed = 0; seed < 4; seed++) {
+        struct tsm_csv_repeats r;
+        struct tsm_buf found = {0};
+        struct tsm_err err;
+        uint32_t counts[KEYS] = {0};
+        unsigned random = seed;
+        tsm_csv_repeats_init(&r, seed % 2 ? 4 << 20 : 64 << 10);
+        for (int i = 0; i < RECORDS; i++) {
+            int key = rand_r(&random) % KEYS;
+            struct tsm_csv_search search = {.key = tsm_csv_mix((uint64_t)key, 12345)};
+            uint64_t numbers = 0;
+            for (const struct record *old; (old = tsm_csv_repeats_next(&r, &search, &found));)
+                numbers += UINT64_C(1) << old->number;
+            assert_int_equal(numbers, (UINT64_C(1) << counts[key]) - 1);
+            const struct record record = {{search.key, sizeof record}, counts[key]++};
+            tsm_csv_repeats_add(&r, &record.head);
         }
-        assert_true(found > 0 && (seed % 2 ? found == repeats : r.forgot));
-        tsm_csv_repeats_release(&r);
-        tsm_free(had);
+        assert_int_equal(tsm_csv_repeats_check(&r, &err), TSM_OK);
+        assert_int_equal(r.list.filed > 0, seed % 2 == 0);
+        tsm_csv_repeats_clear(&r);
+        tsm_buf_release(&found);
     }
 }
 
@@ -444,7 +449,7 @@ int main(void)
         cmocka_unit_test(no_digit_is_lost),
         cmocka_unit_test(decimal_marks_come_from_the_column),
         cmocka_unit_test(times_have_many_forms),
-        cmocka_unit_test(repeats_are_found),
+        cmocka_unit_test(every_record_is_found_again),
         cmocka_unit_test(text_is_checked_in_any_parts),
         cmocka_unit_test(utf16_may_be_cut_anywhere),
         cmocka_unit_test(types_come_from_the_options),

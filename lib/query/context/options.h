@@ -32,9 +32,9 @@ struct tsm_query_options {
     int (*divert)(void *ctx, const struct tsm_points *points, struct tsm_err *err);
     void *divert_ctx;
     /* For text files; both may be NULL. last_time() returns where GROUP BY time() ends by default.
-     * is_doubled() tells if a tag and a field of that name are one column, for wildcards. */
+     * The tag keeps rows of one time apart, and a SELECT does not see it. */
     int64_t (*last_time)(void *ctx, const struct tsm_compiled *c, int64_t now);
-    bool (*is_doubled)(void *ctx, struct tsm_str name);
+    const char *hidden_tag;
     void *text_ctx;
     /* For another machine that merges answers: SHOW … CARDINALITY lists what it would count, except
      * series. */

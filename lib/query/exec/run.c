@@ -366,7 +366,7 @@ static int prepare_sources(struct tsm_run *r, struct tsm_err *err)
         tsm_plan_field(r->plan, own->field, TSM_DATA_BOOLEAN);
     /* integral() takes all series of a group as one, so it needs their merged rows */
     r->subqueries |= r->c->nparts || r->nkeys || meters || (own && own->fn == TSM_FN_INTEGRAL) ||
-                     reads_tag(r);
+                     reads_tag(r) || (source_of(r->q)->by_row && r->shape->ncalls);
     if (r->subqueries && (!meters || meters < r->shape->ncalls)) {
         code = read_measurements(r, err);
         code = code ? code : prepare_ranges(r, err);

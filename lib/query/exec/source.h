@@ -36,6 +36,8 @@ struct tsm_select_source {
     /* Is called once for a statement, before all others; may be NULL. */
     int (*begin)(const struct tsm_select_source *s, const struct tsm_select *outermost,
                  struct tsm_err *err);
+    /* Functions are to read the measurement as a subquery that is folded by row (formulas.h). */
+    bool by_row;
 };
 
 /* The shards that the query's backend opens. */

@@ -234,6 +234,18 @@ static struct tsm_unit_field *list_fields(const struct tsm_measurement *m,
     return to;
 }
 
+static void hide_tag(struct tsm_unit *u, struct tsm_plan *p, struct tsm_str name)
+{
+    const size_t at = tsm_names_find(u->tags, u->ntags, name);
+    if (at == SIZE_MAX)
+        return;
+    struct tsm_str *tags = tsm_arena_alloc(&p->arena, u->ntags-- * sizeof *tags);
+    for (size_t i = 0; i < u->ntags; i++)
+        tags[i] = u->tags[i + (i >= at)];
+    u->tags = tags;
+    u->numbered = true;
+}
+
 int tsm_unit_init(struct tsm_unit *u, struct tsm_plan *p, const struct tsm_shard *shard,
                   unsigned source, struct tsm_str name, struct tsm_err *err)
 {
@@ -252,6 +264,8 @@ int tsm_unit_init(struct tsm_unit *u, struct tsm_plan *p, const struct tsm_shard
                            .tags = m->tags,
                            .ntags = m->ntags,
                            .measurement = m};
+    if (p->opt && p->opt->hidden_tag)
+        hide_tag(u, p, tsm_str_of(p->opt->hidden_tag));
     size_t bytes = (m->nfields + 1) * sizeof *u->fields;
     struct tsm_unit_field **fields = p->cache ? tsm_unit_cache_fields(p->cache, u) : &u->fields;
     if (!*fields)

@@ -75,6 +75,7 @@ struct tsm_unit {
     unsigned machine;              /* which one has it, if several are asked */
     struct tsm_str shards;         /* in which that machine has these types: exec/conflict.h */
     bool evicted;                  /* some files of the shard are in a pool */
+    bool numbered;                 /* its series have the hidden tag of a text file's rows */
     struct tsm_unit_field *fields; /* ascending by name */
     size_t nfields;
     const struct tsm_str *tags; /* names of all tags, ascending */

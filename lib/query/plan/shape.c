@@ -49,12 +49,6 @@ static void add_name(struct collector *l, struct tsm_str name, enum tsm_data_typ
     }
 }
 
-static bool is_doubled(const struct tsm_plan *p, const struct tsm_unit *u, struct tsm_str name)
-{
-    return p->opt && p->opt->is_doubled && p->opt->is_doubled(p->opt->text_ctx, name) &&
-           tsm_unit_type(u, name) != TSM_DATA_TAG;
-}
-
 /* Finds the names that a wildcard in the select list stands for. If GROUP BY has a wildcard, tags
  * are left out. */
 static void collect_names(struct tsm_shaper *k)
@@ -71,13 +65,10 @@ static void collect_names(struct tsm_shaper *k)
     for (size_t u = 0; u < k->p->nunits; u++) {
         const struct tsm_unit *unit = &k->p->units[u];
         for (size_t i = 0; i < unit->nfields; i++)
-            if (!unit->fields[i].hidden &&
-                !(!k->c->around && is_doubled(k->p, unit, unit->fields[i].name) &&
-                  tsm_name_set_find(&dimensions, unit->fields[i].name, 0) != SIZE_MAX))
+            if (!unit->fields[i].hidden)
                 add_name(&l, unit->fields[i].name, unit->fields[i].wildcard, false);
         for (size_t i = 0; i < unit->ntags && !wildcard; i++)
-            if (tsm_name_set_find(&dimensions, unit->tags[i], 0) == SIZE_MAX &&
-                !is_doubled(k->p, unit, unit->tags[i]))
+            if (tsm_name_set_find(&dimensions, unit->tags[i], 0) == SIZE_MAX)
                 add_name(&l, unit->tags[i], TSM_DATA_TAG, true);
     }
     tsm_name_set_release(&dimensions);

@@ -18,7 +18,6 @@
 #include "format/import_line.h"
 #include "format/string_limit.h"
 #include "store/engine/load_reader.h"
-#include "table/needs.h"
 #include "base/banned.h"
 
 enum {
@@ -411,8 +410,6 @@ static int write_points(struct load *l, struct batch *b, size_t from, size_t to,
         tsm_csv_reject_undecoded(&part, add_reject, b);
     if (l->opt->limit_strings)
         tsm_points_limit_strings(&part, add_reject, b);
-    if (b->piece.csv)
-        tsm_csv_prune(l->opt->csv_options.needs, &part);
     if (part.n && !l->database.len)
         return tsm_err_set(err, TSM_EUSAGE,
                            "%s names no database for its points, and none is given", l->file->name);

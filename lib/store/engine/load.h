@@ -61,9 +61,10 @@ struct tsm_load_options {
      * thread that writes calls it. May be NULL. */
     void (*describe)(void *ctx, struct tsm_str database, struct tsm_str measurement,
                      struct tsm_csv_known *known);
-    /* Reads stored rows, as tsm_csv_known.fetch does. The same thread calls it. May be NULL. */
-    bool (*fetch)(void *ctx, struct tsm_str database, const struct tsm_csv_request *request,
-                  struct tsm_points *rows);
+    /* Reads stored rows, as tsm_csv_known.fetch does, in the same thread. describe() needs it. */
+    int (*fetch)(void *ctx, struct tsm_str database, const struct tsm_csv_request *request,
+                 struct tsm_err *err);
+    bool stores; /* the target is a database that keeps the points */
     /* Also gets the hint at the precision of line protocol. */
     void (*csv_news)(void *ctx, enum tsm_csv_news news, const char *message); /* may be NULL */
     bool limit_strings; /* format/string_limit.h */

@@ -93,10 +93,10 @@ static void describe(void *reader, struct tsm_str measurement, struct tsm_csv_kn
     r->opt->describe(r->opt->ctx, r->csv_database, measurement, known);
 }
 
-static bool fetch(void *reader, const struct tsm_csv_request *request, struct tsm_points *rows)
+static int fetch(void *reader, const struct tsm_csv_request *request, struct tsm_err *err)
 {
     const struct tsm_load_reader *r = reader;
-    return r->opt->fetch && r->opt->fetch(r->opt->ctx, r->csv_database, request, rows);
+    return r->opt->fetch(r->opt->ctx, r->csv_database, request, err);
 }
 
 int tsm_load_reader_init(struct tsm_load_reader *r, const struct tsm_fs *fs,
@@ -105,9 +105,9 @@ int tsm_load_reader_init(struct tsm_load_reader *r, const struct tsm_fs *fs,
     *r = (struct tsm_load_reader){.fs = fs, .opt = opt, .piece = piece, .fd = -1};
     r->longest = opt->memory < LONGEST_LINE ? opt->memory : LONGEST_LINE;
     r->csv_database = opt->database;
-    r->known = (struct tsm_csv_known){
-        .ask = opt->describe ? describe : NULL, .fetch = fetch, .ctx = r};
-    r->samples.memory = r->run.seen.memory = opt->memory / 8;
+    if (opt->describe)
+        r->known = (struct tsm_csv_known){.ask = describe, .fetch = fetch, .ctx = r};
+    r->run = tsm_csv_run_for(&opt->csv_options, &r->known, opt->npaths <= 1, opt->memory / 2);
     return check_paths(r, err);
 }
 
@@ -437,20 +437,6 @@ static struct tsm_str whole_lines(struct tsm_load_reader *r, bool complete)
     return complete ? text : tsm_str(text.p, last ? (size_t)(last + 1 - text.p) : 0);
 }
 
-/* Only a file that has the sample byte for byte can be looked at further on. */
-static struct tsm_csv_rest rest_of_file(const struct tsm_load_reader *r, struct tsm_str sample)
-{
-    char end[256];
-    struct tsm_fs_stat st;
-    if (!r->regular || r->recoder.open || sample.n < sizeof end ||
-        r->fs->fstat(r->fs->ctx, r->fd, &st) != 0 || st.size <= sample.n ||
-        pread(r->fd, end, sizeof end, (off_t)(sample.n - sizeof end)) != sizeof end ||
-        memcmp(end, sample.p + sample.n - sizeof end, sizeof end) != 0)
-        return (struct tsm_csv_rest){0};
-    int fd = fcntl(r->fd, F_DUPFD_CLOEXEC, 3);
-    return (struct tsm_csv_rest){fd, sample.n, fd < 0 ? 0 : st.size};
-}
-
 /* The value for --file-tag is the file's stem, or its path if another file has the same stem. */
 static struct tsm_str tag_of_file(const struct tsm_load_reader *r)
 {
@@ -479,11 +465,9 @@ static int begin_csv(struct tsm_load_reader *r, struct tsm_str text, bool comple
         .document = r->json.converted,
         .rows = tsm_arena_str(&r->arena, tsm_buf_view(&r->json.found.rows)),
         .remarks = tsm_json_input_remarks(&r->json, &r->arena),
-        .collected = !r->regular && is_patient(r),
+        .stores = r->opt->stores,
         .memory = r->opt->memory / 2,
-        .rest = rest_of_file(r, tsm_str(text.p, n + rows.n)),
-        .samples = r->opt->npaths > 1 ? &r->samples : NULL,
-        .run = r->opt->npaths > 1 ? &r->run : NULL,
+        .run = r->run,
         .tag = r->opt->csv_options.file_tag.n ? tag_of_file(r) : TSM_STR(""),
         .known = &r->known,
         .tell = r->opt->csv_news,
@@ -804,9 +788,7 @@ void tsm_load_reader_release(struct tsm_load_reader *r)
     for (struct tsm_load_file *f = r->files; f; f = f->next)
         tsm_csv_close(f->csv);
     tsm_recoder_release(&r->recoder);
-    tsm_csv_repeats_release(&r->samples);
-    tsm_csv_repeats_release(&r->run.seen);
-    tsm_free(r->run.times);
+    tsm_csv_run_free(r->run);
     tsm_json_input_release(&r->json);
     tsm_csv_known_release(&r->known);
     tsm_buf_release(&r->carry);

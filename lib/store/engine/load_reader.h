@@ -43,8 +43,7 @@ struct tsm_load_reader {
     struct tsm_err refusal;            /* of a binary file; code 0: none */
     struct tsm_str csv_database;       /* where CSV goes */
     struct tsm_csv_known known;        /* of that; only for the thread that writes */
-    struct tsm_csv_repeats samples;    /* of the CSV files so far; the same */
-    struct tsm_csv_run run;            /* the same */
+    struct tsm_csv_run *run;           /* the rows of the tables so far, or NULL; the same */
     uint64_t text;                     /* bytes of text read or skipped in this file */
     uint64_t whole;                    /* the same, up to the end of the last complete line */
     uint8_t head[TSM_CHECKPOINT_HEAD]; /* the beginning of the text; only with a checkpoint */

@@ -3,6 +3,7 @@
 #include "table/columns/known.h"
 
 #include "base/alloc.h"
+#include "table/choice.h"
 #include "base/banned.h"
 
 enum { SINGLE_QUESTIONS = 8 }; /* after so many, one question is asked for all measurements */
@@ -34,25 +35,10 @@ void tsm_csv_known_add(struct tsm_csv_known *k, struct tsm_str measurement, stru
                        unsigned bits)
 {
     tsm_csv_known_name(k, measurement, name)->bits |= bits;
-    if (k->asking)
-        tsm_csv_known_name(k, measurement, TSM_STR(""))->stored = true;
-}
-
-struct tsm_csv_period *tsm_csv_known_period(struct tsm_csv_known *k, struct tsm_str measurement)
-{
-    return &tsm_csv_known_name(k, measurement, TSM_STR(""))->period;
-}
-
-void tsm_csv_known_rows(struct tsm_csv_known *k, const struct tsm_csv_request *request,
-                        struct tsm_points *rows)
-{
-    struct tsm_csv_name *m = tsm_csv_known_name(k, request->measurement, TSM_STR(""));
-    m->stored |= request->flush;
-    if (!k->fetch || k->unreadable || (!m->stored && (m->asked || k->questions > SINGLE_QUESTIONS)))
-        return;
-    k->unreadable = !k->fetch(k->ctx, request, rows);
-    if (k->unreadable)
-        rows->n = 0;
+    if (k->asking) {
+        tsm_csv_known_name(k, measurement, name)->stored |= bits;
+        tsm_csv_known_name(k, measurement, TSM_STR(""))->stored |= bits;
+    }
 }
 
 unsigned tsm_csv_known_get(struct tsm_csv_known *k, struct tsm_str measurement, struct tsm_str name)
@@ -68,6 +54,14 @@ unsigned tsm_csv_known_get(struct tsm_csv_known *k, struct tsm_str measurement, 
     return at == TSM_MAP_NONE ? 0 : k->names[at].bits;
 }
 
+unsigned tsm_csv_known_stored(struct tsm_csv_known *k, struct tsm_str measurement,
+                              struct tsm_str name)
+{
+    (void)tsm_csv_known_get(k, measurement, name);
+    const uint32_t at = find(k, measurement, name);
+    return at == TSM_MAP_NONE ? 0 : k->names[at].stored;
+}
+
 struct tsm_str tsm_csv_known_unit(struct tsm_csv_known *k, struct tsm_str measurement,
                                   struct tsm_str name, struct tsm_str unit)
 {
@@ -77,11 +71,46 @@ struct tsm_str tsm_csv_known_unit(struct tsm_csv_known *k, struct tsm_str measur
     return known->unit;
 }
 
+int tsm_csv_known_rows(struct tsm_csv_known *k, const struct tsm_csv_request *request,
+                       struct tsm_err *err)
+{
+    struct tsm_err cause = k->denied;
+    struct tsm_buf text = {0};
+    const int rc = cause.code ? cause.code : k->fetch(k->ctx, request, &cause);
+    if (rc == TSM_OK)
+        return rc;
+    if (rc == TSM_EACCESS)
+        tsm_err_set(&k->denied, rc, "%s", cause.msg);
+    tsm_buf_printf(&text, "the rows cannot be compared with the stored ones: %.700s", cause.msg);
+    if (!tsm_is_passing(rc))
+        tsm_csv_add_choice(&text, "they may replace stored values", " --duplicates last");
+    tsm_err_set(err, rc, "%s", tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+    return rc;
+}
+
+static void take_time(void *times, const struct tsm_csv_row *row)
+{
+    tsm_csv_join(times, (struct tsm_csv_period){true, row->time, row->time});
+}
+
+int tsm_csv_known_times(struct tsm_csv_known *k, struct tsm_str measurement,
+                        struct tsm_csv_period *times, struct tsm_err *err)
+{
+    const bool may_have = tsm_csv_known_stored(k, measurement, TSM_STR("")) || k->unsure;
+    struct tsm_csv_name *m = tsm_csv_known_name(k, measurement, TSM_STR(""));
+    const struct tsm_csv_request ends = {
+        .measurement = measurement, .take = take_time, .ctx = &m->times};
+    const int rc = may_have && !m->probed ? tsm_csv_known_rows(k, &ends, err) : TSM_OK;
+    m->probed = rc == TSM_OK;
+    *times = m->times;
+    return rc;
+}
+
 void tsm_csv_known_release(struct tsm_csv_known *k)
 {
     tsm_map_release(&k->places);
     tsm_free(k->names);
-    tsm_free(k->files);
     tsm_buf_release(&k->key);
     tsm_buf_release(&k->location);
     tsm_arena_release(&k->keys);

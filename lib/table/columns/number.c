@@ -2,7 +2,6 @@
 #include "table/columns/number.h"
 
 #include <math.h>
-#include <stdio.h>
 
 #include "table/text.h"
 
@@ -108,33 +107,6 @@ bool tsm_csv_loses_digits(struct tsm_str plain, double v)
     struct tsm_str digits = tsm_str(p, (size_t)(end - p));
     return count_digits(p, end) == digits.n &&
            !tsm_str_eq(digits, tsm_str(text, tsm_format_float_plain(text, fabs(v))));
-}
-
-/* The digits of a number from the first to the last that is not 0. */
-static size_t significant(struct tsm_str s, char *out)
-{
-    size_t n = 0, last = 0;
-    for (size_t i = 0; i < s.n && s.p[i] != 'e' && s.p[i] != 'E'; i++) {
-        if (tsm_csv_is_digit(s.p[i]) && (n || s.p[i] != '0'))
-            out[n++] = s.p[i];
-        last = tsm_csv_is_digit(s.p[i]) && s.p[i] != '0' ? n : last;
-    }
-    return last;
-}
-
-bool tsm_csv_is_rounded(struct tsm_str plain, double v)
-{
-    char digits[2 * TSM_NUM_MAX], text[2 * TSM_NUM_MAX + 16], again[sizeof text];
-    if (plain.n > sizeof digits)
-        return true;
-    size_t n = significant(plain, digits);
-    if (n <= SAFE_DIGITS)
-        return false;
-    struct tsm_str wanted = tsm_str(digits, n), form = tsm_str(text, tsm_format_float_g(text, v));
-    if (tsm_str_eq(wanted, tsm_str(again, significant(form, again))))
-        return false;
-    form = tsm_str(text, (size_t)snprintf(text, sizeof text, "%.*e", (int)n - 1, v));
-    return !tsm_str_eq(wanted, tsm_str(again, significant(form, again)));
 }
 
 struct tsm_str tsm_csv_whole_part(struct tsm_str plain)

@@ -32,8 +32,6 @@ bool tsm_csv_plain(struct tsm_str s, char mark, struct tsm_csv_plain *out);
 enum tsm_csv_number_form tsm_csv_number_form(struct tsm_str s);
 /* Whether the text is only a sign and digits, and its float would be printed as other digits. */
 bool tsm_csv_loses_digits(struct tsm_str plain, double v);
-/* Whether the float is further from the text than a rounding of its last digit. */
-bool tsm_csv_is_rounded(struct tsm_str plain, double v);
 /* Without a fraction of zeros: 3.0 is 3. */
 struct tsm_str tsm_csv_whole_part(struct tsm_str plain);
 

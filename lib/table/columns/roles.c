@@ -179,7 +179,7 @@ static int find_measurement(struct assigning *a, struct tsm_err *err)
         if (t->maker == TSM_CSV_INFLUXD)
             t->tags_column = offer(t, "tags", TSM_CSV_TAGS);
         if (t->maker == TSM_CSV_TSM_QUERY && !a->csv->table)
-            tsm_csv_tell(a->csv, TSM_CSV_HINT, 0,
+            tsm_csv_tell(a->csv, TSM_CSV_REMARK, 0,
                          "the column 'name' is taken for the measurement, as in answers of "
                          "tsm-query; if it is none, give --measurement");
         return TSM_OK;
@@ -275,7 +275,7 @@ static void assign_others(struct assigning *a)
     if (t->columns[0].unnamed && !t->columns[0].role && t->columns[0].type == TSM_NONE &&
         counts_rows(a)) {
         t->columns[0].role = TSM_CSV_IGNORED;
-        tsm_csv_tell(a->csv, TSM_CSV_HINT, 0,
+        tsm_csv_tell(a->csv, TSM_CSV_REMARK, 0,
                      "the first column has no name and counts the rows: it is left out; "
                      "--types column1:integer keeps it");
     }
@@ -339,30 +339,13 @@ void tsm_csv_order_tags(struct tsm_csv_table *t)
     tsm_buf_release(&b);
 }
 
-/* A name has the same bit in all tables of the file. */
-static void number_fields(struct tsm_csv *csv, struct tsm_csv_table *t)
-{
-    for (size_t i = 0; i < t->ncolumns; i++) {
-        struct tsm_csv_column *c = &t->columns[i];
-        if (c->role != TSM_CSV_FIELD)
-            continue;
-        uint32_t number = tsm_map_get(&csv->field_bits, c->name, tsm_hash(c->name));
-        if (number == TSM_MAP_NONE) {
-            number = csv->field_bits.used;
-            tsm_map_put(&csv->field_bits, tsm_arena_str(&csv->arena, c->name), tsm_hash(c->name),
-                        number);
-        }
-        c->bit = UINT64_C(1) << number % 64;
-    }
-}
-
 /* Further tables and files get the same tags, also if they have a single series. */
 static void remember_tags(const struct assigning *a)
 {
     const struct tsm_csv_table *t = a->t;
-    for (size_t i = 0; i < t->ntags; i++) {
-        struct tsm_str name = t->columns[t->tags[i].column].name;
-        if (!t->columns[t->tags[i].column].promoted)
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        struct tsm_str name = t->columns[i].name;
+        if (!t->columns[i].promoted)
             continue;
         if (t->measurement.n)
             tsm_csv_known_add(a->csv->context.known, t->measurement, name, TSM_CSV_KNOWN_TAG);
@@ -371,37 +354,72 @@ static void remember_tags(const struct assigning *a)
     }
 }
 
-/* Makes the tags that a query needs, and marks the tags that are fields or times as
- * well. Returns true if there is a new tag. */
-static bool tag_groups(struct tsm_csv_needs *needs, struct tsm_csv_table *t, bool *doubled)
+/* Makes the tags that a query needs. is_time[i] is set for those that hold the time as well. */
+static void tag_groups(const struct tsm_csv_needs *needs, struct tsm_csv_table *t, bool *is_time)
 {
-    bool any = false;
     for (size_t i = 0; i < t->ncolumns; i++) {
         struct tsm_csv_column *c = &t->columns[i];
-        const unsigned uses = tsm_csv_uses(needs, c->name, 0);
-        const bool tag = uses & TSM_CSV_DOUBLED ||
-                         tsm_csv_needs_tag(uses, c->role == TSM_CSV_FIELD);
         const bool time = c->role == TSM_CSV_TIME && !tsm_str_eq(c->name, TSM_STR("time"));
-        if (!c->promoted &&
-            (!tag || i == t->value_column || (c->role && c->role != TSM_CSV_FIELD && !time) ||
-             !tsm_csv_fits_key(c->name)))
+        if (!tsm_csv_needs_tag(tsm_csv_uses(needs, c->name), c->role == TSM_CSV_FIELD) ||
+            i == t->value_column || (c->role && c->role != TSM_CSV_FIELD && !time) ||
+            !tsm_csv_fits_key(c->name))
             continue;
-        doubled[i] = time || (c->role && tsm_csv_doubles(needs, c->name, c->promoted));
-        if (!tag)
-            continue;
-        any |= !c->promoted;
+        is_time[i] = time;
         c->role = TSM_CSV_TAG;
-        c->constant.n = 0;
-        c->label = false;
     }
-    return any;
+}
+
+static void drop_tags(struct tsm_csv *csv, struct tsm_csv_table *t)
+{
+    const struct tsm_csv_needs *needs = csv->opt->needs;
+    for (struct tsm_csv_column *c = t->columns; c < t->columns + t->ncolumns; c++) {
+        if (c->role != TSM_CSV_TAG || t->name_column != TSM_CSV_NO_COLUMN ||
+            tsm_csv_is_needed_tag(needs, c->name))
+            continue;
+        c->role = TSM_CSV_UNREAD_TAG;
+        csv->drops_tags = true;
+    }
+}
+
+static void find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows)
+{
+    const struct tsm_csv_options *opt = csv->opt;
+    t->counts_time = t->time == TSM_CSV_NO_COLUMN && !opt->duplicates &&
+                     (csv->context.live || (opt->needs && !opt->time.n));
+    t->guessed = !opt->tags.n && !opt->fields.n && !opt->duplicates && !t->counts_time;
+    for (size_t i = 0; i < t->ncolumns; i++)
+        t->guessed &= t->columns[i].annotated != TSM_CSV_TAG;
+    if (t->guessed)
+        tsm_csv_find_tags(csv, t, rows);
+}
+
+/* A condition on a name that is both a field and a tag sees only the rows with the field. */
+static int check_new_tags(const struct assigning *a, struct tsm_err *err)
+{
+    const struct tsm_csv_table *t = a->t;
+    struct tsm_buf text = {0};
+    for (size_t i = 0; i < t->ncolumns && t->measurement.n && !t->maker; i++) {
+        const struct tsm_str name = t->columns[i].name;
+        const unsigned stored = tsm_csv_known_stored(a->csv->context.known, t->measurement, name);
+        if (t->columns[i].role != TSM_CSV_TAG || !stored || stored & TSM_CSV_KNOWN_TAG)
+            continue;
+        if (!text.len)
+            tsm_buf_printf(&text,
+                           "'%.*s' is a field in the stored rows, which queries by the tag would "
+                           "miss; first run:",
+                           TSM_CSV_SHOWN(name));
+        tsm_csv_add_retagging(a->csv, t->measurement, name, &text);
+    }
+    const int rc = text.len ? tsm_err_set(err, TSM_EUSAGE, "%s", tsm_buf_cstr(&text)) : TSM_OK;
+    tsm_buf_release(&text);
+    return rc;
 }
 
 int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                          struct tsm_err *err)
 {
     struct assigning a = {.csv = csv, .t = t, .rows = rows};
-    bool *doubled = tsm_arena_calloc(&t->arena, t->ncolumns);
+    bool *is_time = tsm_arena_calloc(&t->arena, t->ncolumns);
     find_maker(&a);
     int rc = find_measurement(&a, err);
     if (rc == TSM_OK)
@@ -414,19 +432,17 @@ int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct ts
         assign_others(&a);
     if (rc == TSM_OK)
         rc = check_columns(csv, t, err);
-    if (rc == TSM_OK) {
-        number_fields(csv, t);
-        rc = tsm_csv_find_series(csv, t, rows, err);
-        /* The query comes second, so that it changes the role of no other column. */
-        if (tag_groups(csv->opt->needs, t, doubled) && rc == TSM_EUSAGE)
-            rc = tsm_csv_find_series(csv, t, rows, err);
-    }
-    if (rc == TSM_OK) {
-        tsm_csv_order_tags(t);
-        remember_tags(&a);
-    }
+    if (rc == TSM_OK)
+        rc = check_new_tags(&a, err);
+    if (rc != TSM_OK)
+        return rc;
+    find_series(csv, t, rows);
+    tag_groups(csv->opt->needs, t, is_time); /* second, so that it changes no other column's role */
+    remember_tags(&a);
+    drop_tags(csv, t);
+    tsm_csv_order_tags(t);
     for (size_t i = 0; i < t->ncolumns; i++)
-        if (doubled[i]) /* it stays in t->tags */
-            t->columns[i].role = tsm_csv_is_time_part(t, i) ? TSM_CSV_TIME : TSM_CSV_FIELD;
-    return rc;
+        if (is_time[i]) /* it stays in t->tags */
+            t->columns[i].role = TSM_CSV_TIME;
+    return TSM_OK;
 }

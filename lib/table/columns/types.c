@@ -4,7 +4,8 @@
  *
  * A column has numbers when at least half of its values are. The rest is rejected then, which is
  * better than a string field that no function can use. Words for "no value" count for neither side,
- * and in a column of text they are text.
+ * and in a column of text they are text. A decimal mark needs proof, except for the point in a
+ * comma-separated file. What is left in doubt becomes a question.
  */
 #include <math.h>
 
@@ -12,16 +13,32 @@
 #include "format/line_exact.h"
 #include "table/columns/number.h"
 #include "table/columns/unit.h"
+#include "table/needs.h"
 #include "table/table.h"
 #include "table/text.h"
 #include "base/banned.h"
 
 enum {
-    ENOUGH = 100, /* cells, for a hint */
+    ENOUGH = 100, /* cells that are no amounts, to stop looking for a unit */
     WORDS = 4,    /* different ones among numbers, which may all mean "no value" */
 };
 
+enum doubt {
+    NO_DOUBT,
+    MARK,    /* 1.200 */
+    COMMAS,  /* "1,5" in a comma-separated file */
+    DEBITS,  /* (30) */
+    UNITS,   /* 1.5 kW */
+    NULLS,   /* a few words or -9999 among numbers */
+    ZEROS,   /* 007 */
+    STRINGS, /* fractions for a stored string field */
+    DOUBTS,
+};
+
 struct tsm_csv_tally {
+    enum doubt doubt;
+    struct tsm_str cause;    /* a cell that shows it */
+    struct tsm_str unscaled; /* a cell whose unit was only taken to find further doubts */
     size_t forms[TSM_CSV_NUMBER_FORMS];
     size_t numbers, booleans, letters, texts, nulls, empty_texts;
     size_t integers, unsigneds; /* with the suffix of line protocol */
@@ -29,42 +46,25 @@ struct tsm_csv_tally {
     size_t marked;              /* these, and 3.0 */
     size_t negative, above_integer, above_unsigned, lossy;
     size_t lists; /* numbers that may as well be something else: 100,200,300 or 10.100.200.100 */
-    size_t units; /* texts that are a number and a little more */
-    struct tsm_str example[TSM_CSV_NUMBER_FORMS], rounded, zeros;
+    struct tsm_str example[TSM_CSV_NUMBER_FORMS], zeros;
     unsigned words;
     bool any_mark;
     struct tsm_str text[WORDS];
-    size_t ntexts;                       /* different ones, up to WORDS + 1 */
-    size_t nonzero, hundreds, thousands; /* the last two have no mark: 950, 1200 */
-    bool bare, zero_ended;               /* 20; 1.500 */
-    double smallest, largest;            /* magnitudes other than 0, with 1.200 read as 1.2 */
-    size_t comma_fractions;              /* 1,5 but not 1.234.567 */
-    bool padded;                         /* 1,05 is no list */
-    struct tsm_str sentinel;             /* -9999 */
-    size_t debits;                       /* texts as (30) and 30- */
+    size_t ntexts; /* different ones, up to WORDS + 1 */
+    bool nonzero;
+    size_t comma_fractions;  /* 1,5 but not 1.234.567 */
+    bool padded;             /* 1,05 is no list */
+    struct tsm_str sentinel; /* -9999 */
+    size_t debits;           /* texts as (30) and 30- */
     struct tsm_str debit;
     struct {
         size_t n; /* texts that have the unit of the first, but for its prefix */
-        struct tsm_str first, unit, scaled; /* the last: a cell with another prefix */
-        bool measured;                      /* one of them is unlike a name, as 15min and 3A are */
+        struct tsm_str first, unit;
+        bool measured; /* one of them is unlike a name, as 15min and 3A are */
     } amounts;
 };
 
 /* ---- counting -------------------------------------------------------------------------------- */
-
-/* "21.5 °C", "$12", "(5)", "5-", "1,23,456" */
-static bool is_number_and_more(struct tsm_str s)
-{
-    size_t from = 0, to;
-    while (from < s.n && from < 4 && strchr("$(-+ \xc2\xa3\xe2\x82\xac", s.p[from]))
-        from++;
-    for (to = from; to < s.n && (tsm_csv_is_digit(s.p[to]) || s.p[to] == '.' || s.p[to] == ',');)
-        to++;
-    for (size_t i = to; i < s.n; i++)
-        if (tsm_csv_is_digit(s.p[i]))
-            return false;
-    return to > from && s.n - to <= 5 && tsm_csv_number_form(tsm_str(s.p + from, to - from));
-}
 
 static void count_whole(struct tsm_csv_tally *n, struct tsm_str plain, double v)
 {
@@ -87,13 +87,7 @@ static void count_signs(struct tsm_csv_tally *n, struct tsm_str cell, enum tsm_c
                         double v)
 {
     const char *comma = form == TSM_CSV_COMMA ? memchr(cell.p, ',', cell.n) : NULL;
-    if (v != 0 && (!n->nonzero++ || fabs(v) < n->smallest))
-        n->smallest = fabs(v);
-    n->largest = fabs(v) > n->largest ? fabs(v) : n->largest;
-    n->hundreds += form == TSM_CSV_UNMARKED && fabs(v) >= 100 && fabs(v) < 1000;
-    n->thousands += form == TSM_CSV_UNMARKED && fabs(v) >= 1000;
-    n->bare |= form == TSM_CSV_UNMARKED && v != 0;
-    n->zero_ended |= form == TSM_CSV_EITHER_POINT && cell.p[cell.n - 1] == '0';
+    n->nonzero |= v != 0;
     n->comma_fractions += comma != NULL;
     n->padded |= comma && cell.p + cell.n - comma > 2 && comma[1] == '0';
     if (v == -999 || v == -9999 || v == -99999 || v == -999.9 || v == -9999.9)
@@ -126,8 +120,6 @@ static bool count_number(struct tsm_csv_tally *n, struct tsm_str cell)
     n->fractions[1] += form == TSM_CSV_EITHER_COMMA || (fraction && form != TSM_CSV_EITHER_POINT);
     if (!marked)
         count_whole(n, plain, v);
-    else if (!n->rounded.n && plain.n > 16 && n->numbers <= ENOUGH && tsm_csv_is_rounded(plain, v))
-        n->rounded = cell;
     if (!marked && plain.n >= 3 && plain.p[0] == '0' && v != 0)
         n->zeros = cell;
     bool full = plain.n == 3 * (size_t)number.groups + 3;
@@ -151,7 +143,6 @@ static void count_amount(struct tsm_csv_tally *n, struct tsm_str cell)
     if (!tsm_csv_unit_scale(a.unit, n->amounts.unit, &scale))
         return;
     n->amounts.n++;
-    n->amounts.scaled = scale.tens || scale.twos ? cell : n->amounts.scaled;
     n->amounts.measured |= !a.joined || tsm_csv_has_mark(cell) ||
                            (n->ntexts > WORDS && (a.unit.n > 1 || strchr("WV", a.unit.p[0])));
 }
@@ -167,12 +158,15 @@ static void note_text(struct tsm_csv_tally *n, struct tsm_str cell)
         n->text[i] = cell;
 }
 
-static struct tsm_str without_unit(const struct tsm_csv_kind *k, struct tsm_str cell,
-                                   struct tsm_arena *arena)
+static struct tsm_str without_unit(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
+                                   struct tsm_str cell, struct tsm_arena *arena)
 {
     struct tsm_csv_amount a;
     struct tsm_csv_scale scale;
     bool has = k->unit.n && tsm_csv_amount(cell, &a) && tsm_csv_unit_scale(a.unit, k->unit, &scale);
+    if (has && k->unit_found && !k->converts && !k->tally->unscaled.n && !csv->opt->needs &&
+        tsm_csv_is_scalable(k->unit))
+        k->tally->unscaled = cell;
     return has ? tsm_arena_str(arena, tsm_str(a.number, a.n)) : cell;
 }
 
@@ -210,15 +204,13 @@ static void count(const struct tsm_csv *csv, const struct tsm_csv_kind *k, struc
         return;
     }
     cell = count_debit(csv, n, cell, arena);
-    if (tsm_line_boolean(cell, &truth)) {
+    if (!tsm_csv_is_digit(*cell.p) && tsm_line_boolean(cell, &truth)) {
         ++*(cell.n > 1 ? &n->booleans : &n->letters);
         note_text(n, cell);
-    } else if (!count_number(n, without_unit(k, cell, arena))) {
+    } else if (!count_number(n, without_unit(csv, k, cell, arena))) {
         note_text(n, cell);
         count_amount(n, cell);
-        n->units += n->texts++ < ENOUGH && is_number_and_more(cell);
-        if (!n->example[TSM_CSV_NO_NUMBER].n)
-            n->example[TSM_CSV_NO_NUMBER] = cell;
+        n->texts++;
     }
 }
 
@@ -255,6 +247,13 @@ static bool has_numbers(const struct tsm_csv *csv, const struct tsm_csv_kind *k)
                                 (n->lists < n->numbers || k->unit.n || csv->opt->decimal == ','));
 }
 
+/* False for a column that a query does not use, so that any reading of it will do. */
+static bool matters(const struct tsm_csv *csv, const struct tsm_csv_kind *k)
+{
+    struct tsm_csv_needs *needs = csv->opt->needs;
+    return !needs || needs->all || tsm_csv_uses(needs, k->name);
+}
+
 /* Where commas separate cells, "1,2" may well be a list. */
 static bool refuses_commas(const struct tsm_csv *csv)
 {
@@ -271,8 +270,6 @@ static void decide_marks(const struct tsm_csv *csv, struct tsm_csv_kind *k)
 {
     const size_t *forms = k->tally->forms;
     bool points = forms[TSM_CSV_POINT] > 0;
-    k->either_point = forms[TSM_CSV_EITHER_POINT] > 0;
-    k->either_comma = forms[TSM_CSV_EITHER_COMMA] > 0;
     k->takes_commas = !refuses_commas(csv);
     k->unmarked = !k->decided && !points && !forms[TSM_CSV_COMMA] && !k->tally->any_mark;
     if (csv->opt->decimal == ',' || (k->takes_commas && has_commas(k->tally))) {
@@ -285,9 +282,15 @@ static void decide_marks(const struct tsm_csv *csv, struct tsm_csv_kind *k)
         k->comma_by = forms[TSM_CSV_COMMA] && !csv->opt->decimal ? '\0' : '.';
     } else {
         bool english = csv->point_seen && !csv->comma_seen && csv->table->shape.separator != ';';
-        k->point_by = csv->comma_seen ? '\0' : '.';
+        bool point = csv->point_seen || csv->table->shape.separator == ',' || csv->table->maker;
+        k->point_by = point && !csv->comma_seen ? '.' : '\0';
         k->takes_commas &= csv->comma_seen || !forms[TSM_CSV_EITHER_POINT];
         k->comma_by = (char)(english ? '.' : csv->comma_seen && !csv->point_seen ? ',' : '\0');
+    }
+    if (!matters(csv, k)) {
+        k->takes_commas = true;
+        k->point_by = (char)(k->point_by ? k->point_by : '.');
+        k->comma_by = (char)(k->comma_by ? k->comma_by : '.');
     }
 }
 
@@ -316,35 +319,6 @@ static enum tsm_type type_of_others(const struct tsm_csv_kind *k)
     return boolean && !knows_only(k, TSM_STRING) ? TSM_BOOLEAN : TSM_STRING;
 }
 
-static void add_nulls(const struct tsm_csv *csv, struct tsm_buf *out, const struct tsm_str *words,
-                      size_t n)
-{
-    struct tsm_buf list = {0};
-    tsm_buf_str(&list, csv->opt->nulls);
-    for (size_t i = 0; i < n && i < WORDS; i++)
-        tsm_csv_add_name(&list, words[i]);
-    tsm_csv_add_option(out, "null", tsm_buf_view(&list));
-    tsm_buf_release(&list);
-}
-
-static void begin_message(struct tsm_buf *out, const struct tsm_csv_kind *k, struct tsm_str cell,
-                          const char *what)
-{
-    tsm_buf_printf(out, "'%.*s' has cells as '%.*s'%s", TSM_CSV_SHOWN(k->name), TSM_CSV_SHOWN(cell),
-                   what);
-}
-
-static void hint(struct tsm_csv *csv, const struct tsm_csv_kind *k, struct tsm_str cell,
-                 const char *what, const char *type)
-{
-    struct tsm_buf text = {0};
-    begin_message(&text, k, cell, what);
-    if (type)
-        tsm_csv_add_item(&text, "types", csv->opt->types, k->name, tsm_str_of(type));
-    tsm_csv_tell(csv, TSM_CSV_HINT, 0, "%s", tsm_buf_cstr(&text));
-    tsm_buf_release(&text);
-}
-
 static bool has_amounts(const struct tsm_csv_tally *n)
 {
     return n->amounts.n && 10 * n->amounts.n >= 9 * others(n);
@@ -355,18 +329,6 @@ static bool has_debits(const struct tsm_csv_tally *n)
     return n->debits && 2 * (n->numbers + n->debits + n->amounts.n) > n->numbers + others(n);
 }
 
-/* Texts such as <0.5 and 12* are values, so the offer says what --null does to them. */
-static void offer_nulls(const struct tsm_csv *csv, const struct tsm_csv_tally *n,
-                        struct tsm_buf *out)
-{
-    bool digits = false;
-    for (size_t i = 0; i < n->ntexts && i < WORDS; i++)
-        for (size_t at = 0; at < n->text[i].n; at++)
-            digits |= tsm_csv_is_digit(n->text[i].p[at]);
-    tsm_buf_puts(out, digits ? " to discard these values, give" : " if they mean no value, give");
-    add_nulls(csv, out, n->text, n->ntexts);
-}
-
 void tsm_csv_add_cell_advice(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
                              struct tsm_str cell, struct tsm_buf *out)
 {
@@ -374,6 +336,14 @@ void tsm_csv_add_cell_advice(const struct tsm_csv *csv, const struct tsm_csv_kin
     struct tsm_csv_amount a;
     const bool numeric = tsm_type_is_number(k->type);
     const enum tsm_csv_number_form form = tsm_csv_number_form(cell);
+    if (k->type == TSM_STRING) {
+        tsm_buf_puts(out, "; to store all its cells as text, load the file again with");
+        tsm_csv_add_item(out, "types", csv->opt->types, k->name, TSM_STR("string"));
+        if (form)
+            tsm_buf_puts(out,
+                         "; for numbers, load it into a new measurement with --null for the text");
+        return;
+    }
     if (numeric && !csv->opt->accounting && tsm_csv_debit(cell, text).n) {
         tsm_buf_puts(out, "; if it is negative, give --negative accounting");
     } else if (numeric && form == TSM_CSV_COMMA && !k->takes_commas && !csv->opt->decimal) {
@@ -382,227 +352,112 @@ void tsm_csv_add_cell_advice(const struct tsm_csv *csv, const struct tsm_csv_kin
         tsm_buf_puts(out, "; if the whole column has this unit, give");
         tsm_csv_add_item(out, "units", csv->opt->units, k->name, a.unit);
     } else if (!form) {
+        struct tsm_buf list = {0};
+        tsm_buf_str(&list, csv->opt->nulls);
+        tsm_csv_add_name(&list, cell);
         tsm_buf_puts(out, "; to discard such cells, give");
-        add_nulls(csv, out, &cell, 1);
+        tsm_csv_add_option(out, "null", tsm_buf_view(&list));
+        tsm_buf_release(&list);
     }
     tsm_buf_puts(out, "; for another type, load into a new measurement with");
     tsm_csv_add_item(out, "types", csv->opt->types, k->name,
                      tsm_str_of(numeric && form && k->type != TSM_FLOAT ? "float" : "string"));
 }
 
-/* Tells how the texts of a column become numbers, or no values. False: there is nothing to say. */
-static bool tell_of_texts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
+static enum doubt doubt(struct tsm_csv_tally *n, enum doubt what, struct tsm_str cause)
 {
-    const struct tsm_csv_tally *n = k->tally;
-    struct tsm_buf what = {0};
-    if (has_debits(n) && !knows(k, TSM_STRING)) {
-        hint(csv, k, n->debit, "; if they are negative, give --negative accounting", NULL);
-        return true;
-    }
-    bool mostly = 2 * n->amounts.n > others(n) && tsm_csv_base_unit(n->amounts.unit).n;
-    bool amounts = (has_amounts(n) || mostly) && !k->unit.n && !knows(k, TSM_STRING);
-    if (!amounts && (k->given || k->type == TSM_STRING || !n->ntexts ||
-                     !(n->texts || tsm_type_is_number(k->type))))
-        return false;
-    if (amounts) {
-        tsm_buf_puts(&what,
-                     k->type == TSM_STRING
-                         ? ", which are stored as text; for numbers in a new measurement give"
-                         : ", which are no plain numbers; for numbers give");
-        tsm_csv_add_item(&what, "units", csv->opt->units, k->name, n->amounts.unit);
-    } else {
-        tsm_buf_puts(&what, " among its numbers;");
-        offer_nulls(csv, n, &what);
-    }
-    tsm_buf_puts(&what, k->given ? "" : "; for text give");
-    hint(csv, k, amounts ? n->amounts.first : n->text[0], tsm_buf_cstr(&what),
-         k->given ? NULL : "string");
-    tsm_buf_release(&what);
-    return true;
+    n->cause = cause;
+    return n->doubt = what;
 }
 
-static void tell_of_sentinel(struct tsm_csv *csv, const struct tsm_csv_kind *k)
+/* With both marks in the column, no option helps, and the ambiguous cells are rejected. */
+static bool doubts_marks(struct tsm_csv_kind *k)
 {
-    struct tsm_buf what = {0};
-    tsm_buf_puts(&what, ", which are stored as numbers; if they mean no value, give");
-    add_nulls(csv, &what, &k->tally->sentinel, 1);
-    hint(csv, k, k->tally->sentinel, tsm_buf_cstr(&what), NULL);
-    tsm_buf_release(&what);
-    csv->told_of_sentinel = true;
-}
-
-static struct tsm_str some_number(const struct tsm_csv_tally *n)
-{
-    size_t form = TSM_CSV_NUMBER_FORMS - 1;
-    while (form && !n->example[form].n)
-        form--;
-    return n->example[form];
-}
-
-static void tell_of_points(struct tsm_csv *csv, const struct tsm_csv_kind *k)
-{
-    struct tsm_str cell = k->tally->example[TSM_CSV_EITHER_POINT];
-    if (cell.n && k->point_by == '.' && !csv->point_seen && !csv->opt->decimal &&
-        csv->table->shape.separator == ';')
-        tsm_csv_tell(csv, TSM_CSV_HINT, 0,
-                     "'%.*s' has cells as '%.*s', and the point is taken for a decimal mark; if it "
-                     "marks thousands, give --decimal ,",
-                     TSM_CSV_SHOWN(k->name), TSM_CSV_SHOWN(cell));
-}
-
-static void tell_doubts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
-{
-    const struct tsm_csv_tally *n = k->tally;
-    bool numbers = k->type == TSM_STRING && n->numbers && 4 * n->numbers >= others(n);
-    if (numbers && knows(k, TSM_STRING))
-        tsm_csv_tell(csv, TSM_CSV_HINT, 0, "'%.*s' is a string field, so its numbers are strings",
-                     TSM_CSV_SHOWN(k->name));
-    else if (numbers)
-        hint(csv, k, some_number(n),
-             n->forms[TSM_CSV_COMMA] && refuses_commas(csv)
-                 ? ", and is stored as strings; for numbers give --decimal , and"
-                 : ", and is stored as strings; for numbers give",
-             "float");
-    else if (k->type == TSM_STRING && n->units &&
-             n->units >= (n->texts < ENOUGH ? n->texts : ENOUGH))
-        hint(csv, k, n->example[TSM_CSV_NO_NUMBER],
-             ", which are no plain numbers, and is stored as strings; if that is right, give",
-             "string");
-    else if (k->type == TSM_FLOAT && n->rounded.n)
-        hint(csv, k, n->rounded, ", which a float rounds; all digits are kept by", "string");
-    else if (k->type != TSM_STRING && n->zeros.n)
-        hint(csv, k, n->zeros, "; the zeros before them are kept by", "string");
-    else if (k->type != TSM_STRING && n->sentinel.n && !csv->told_of_sentinel)
-        tell_of_sentinel(csv, k);
-}
-
-/* 950 beside 1.200, and neither 1200 nor 1.2. Who writes the fraction 1.500 also writes 20.000.
- * Numbers that are all close together as fractions, such as 812.345 and 813, raise no doubt. */
-static bool suggests_thousands(const struct tsm_csv *csv, const struct tsm_csv_tally *n)
-{
-    return n->forms[TSM_CSV_EITHER_POINT] && (n->hundreds || (n->bare && n->zero_ended)) &&
-           n->largest > 2 * n->smallest && !n->thousands && !csv->point_seen && !csv->comma_seen &&
-           !csv->opt->decimal &&
-           (csv->table->shape.separator != ',' || n->forms[TSM_CSV_EITHER_POINT] >= ENOUGH / 5);
-}
-
-/* Says what the sample has against the usual reading of a column. True: it may also be text. */
-static bool find_objection(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
-                           struct tsm_buf *out)
-{
-    const struct tsm_csv_tally *n = k->tally;
-    const bool numbers = has_numbers(csv, k);
-    if (numbers && suggests_thousands(csv, n)) {
-        begin_message(out, k, n->example[TSM_CSV_EITHER_POINT],
-                      " among whole numbers below 1000, so the point may mark thousands: say which "
-                      "mark is before a fraction, by --decimal , or --decimal .");
-    } else if (numbers && refuses_commas(csv) && !csv->opt->decimal && !n->forms[TSM_CSV_POINT] &&
-               n->comma_fractions >= (n->forms[TSM_CSV_EITHER_COMMA] ? 1 : 3) && !n->texts) {
-        begin_message(out, k, n->example[TSM_CSV_COMMA], ": for numbers give --decimal ,");
-        return true;
-    } else if (!numbers && has_debits(n) && (n->numbers || n->amounts.n || n->any_mark)) {
-        begin_message(out, k, n->debit, ": if they are negative, give --negative accounting");
-        return true;
-    } else if (has_amounts(n) && n->amounts.scaled.n && n->amounts.measured && !k->unit.n &&
-               !numbers && knows_numbers(k)) {
-        begin_message(out, k, n->amounts.first, "");
-        tsm_buf_printf(out, " and '%.*s': to convert them, name the unit of the stored numbers, as",
-                       TSM_CSV_SHOWN(n->amounts.scaled));
-        tsm_csv_add_item(out, "units", csv->opt->units, k->name, TSM_STR("UNIT"));
-    } else if (!numbers && n->marked + n->forms[TSM_CSV_EITHER_POINT] >= 5 && n->ntexts &&
-               n->ntexts <= 2) {
-        begin_message(out, k, n->text[0], " among its numbers:");
-        offer_nulls(csv, n, out);
-        return true;
-    }
-    return false;
-}
-
-static int check_reading(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
-                         struct tsm_err *err)
-{
-    struct tsm_buf text = {0};
-    if (err && k->unit.n && !k->unit_found && knows_only(k, TSM_STRING))
-        return tsm_err_set(err, TSM_EUSAGE,
-                           "csv: '%.*s' is a string field, so --units cannot apply: for numbers, "
-                           "give a new --measurement; for text, take it out of --units",
-                           TSM_CSV_SHOWN(k->name));
-    if (!err || knows(k, TSM_STRING) || csv->table->maker)
-        return TSM_OK;
-    if (find_objection(csv, k, &text) && !k->given) {
-        tsm_buf_puts(&text, " or for text");
-        tsm_csv_add_item(&text, "types", csv->opt->types, k->name, TSM_STR("string"));
-    }
-    int rc = text.len ? tsm_err_set(err, TSM_EUSAGE, "csv: %s", tsm_buf_cstr(&text)) : TSM_OK;
-    tsm_buf_release(&text);
-    return rc;
-}
-
-static int check_marks(const struct tsm_csv *csv, const struct tsm_csv_kind *k, struct tsm_err *err)
-{
-    const struct tsm_csv_tally *n = k->tally;
+    struct tsm_csv_tally *n = k->tally;
     struct tsm_str cell = !k->comma_by ? n->example[TSM_CSV_EITHER_COMMA] : TSM_STR("");
     cell = !cell.n && !k->point_by ? n->example[TSM_CSV_EITHER_POINT] : cell;
-    if (!cell.n || !err || (n->forms[TSM_CSV_POINT] && n->forms[TSM_CSV_COMMA]))
-        return TSM_OK;
-    bool comma = csv->table->shape.separator != ',' &&
-                 (csv->comma_seen ? !csv->point_seen : !n->hundreds);
-    return tsm_err_set(err, TSM_EUSAGE,
-                       "csv: %.*s in '%.*s' may have a fraction or thousands: say which mark is "
-                       "before a fraction, by --decimal %c or --decimal %c",
-                       TSM_CSV_SHOWN(cell), TSM_CSV_SHOWN(k->name), comma ? ',' : '.',
-                       comma ? '.' : ',');
+    return cell.n && !(n->forms[TSM_CSV_POINT] && n->forms[TSM_CSV_COMMA]) && doubt(n, MARK, cell);
 }
 
-static void tell_of_dropped(struct tsm_csv *csv, const struct tsm_csv_kind *k)
+/* Finds what the cells have against the type that their field has got. */
+static enum doubt find_doubt(const struct tsm_csv *csv, struct tsm_csv_kind *k)
 {
-    struct tsm_buf option = {0};
-    tsm_csv_add_item(&option, "types", csv->opt->types, k->name, TSM_STR("string"));
-    tsm_csv_tell(csv, TSM_CSV_FAILURE, 0,
-                 "'%.*s' turns out to have text, but its first words were taken for \"no value\"; "
-                 "to store them, load the file again with%s",
-                 TSM_CSV_SHOWN(k->name), tsm_buf_cstr(&option));
-    tsm_buf_release(&option);
+    struct tsm_csv_tally *n = k->tally;
+    const bool text = k->type == TSM_STRING, fresh = !k->given && !k->known;
+    const size_t fractions = n->marked + n->forms[TSM_CSV_EITHER_POINT];
+    if (tsm_type_is_number(k->type) && doubts_marks(k))
+        return MARK;
+    if (csv->table->maker)
+        return NO_DOUBT;
+    if (knows(k, TSM_STRING))
+        return text && fractions && !others(n)
+                   ? doubt(n, STRINGS, n->example[n->marked ? TSM_CSV_POINT : TSM_CSV_EITHER_POINT])
+                   : NO_DOUBT;
+    if (refuses_commas(csv) && !csv->opt->decimal && !n->forms[TSM_CSV_POINT] &&
+        n->comma_fractions && n->numbers >= others(n) &&
+        (text || n->forms[TSM_CSV_EITHER_COMMA] || n->comma_fractions >= 3))
+        return doubt(n, COMMAS, n->example[TSM_CSV_COMMA]);
+    if (text && has_debits(n) && (n->numbers || n->amounts.n || n->any_mark))
+        return doubt(n, DEBITS, n->debit);
+    if (text && 2 * n->amounts.n > others(n) && (n->amounts.measured || knows_numbers(k)) &&
+        !k->unit.n && tsm_csv_base_unit(n->amounts.unit).n)
+        return doubt(n, UNITS, n->amounts.first);
+    if (text && fractions && n->numbers < others(n) && n->ntexts <= WORDS &&
+        (4 * n->numbers >= others(n) || fractions >= 5))
+        return doubt(n, NULLS, n->text[0]);
+    if (!text && fresh && n->zeros.n)
+        return doubt(n, ZEROS, n->zeros);
+    return !text && fresh && n->sentinel.n ? doubt(n, NULLS, n->sentinel) : NO_DOUBT;
 }
 
-static int decide(struct tsm_csv *csv, struct tsm_csv_kind *k, bool complete, struct tsm_err *err)
+/* After the sample nothing can be asked, so a field must reject the cells that are in doubt. */
+static void settle_doubt(const struct tsm_csv *csv, struct tsm_csv_kind *k, bool may_ask)
+{
+    const enum doubt found = find_doubt(csv, k);
+    if (!may_ask && found && found != STRINGS && k->type == TSM_STRING && matters(csv, k)) {
+        k->type = TSM_FLOAT;
+        decide_marks(csv, k);
+    }
+}
+
+/* A string field that was decided by a part of the input may turn out to be wrong. */
+static void guard_strings(struct tsm_csv *csv, struct tsm_csv_kind *k, bool complete)
+{
+    const struct tsm_csv_tally *n = k->tally;
+    csv->failed |= k->dropped; /* A checkpoint must let all rows load again. */
+    if (k->dropped)
+        k->rejects = TSM_CSV_TEXTS;
+    else if (!k->known && !complete && !n->numbers && n->ntexts <= WORDS)
+        k->rejects = others(n) < 5 ? TSM_CSV_NUMBERS : TSM_CSV_MARKED_NUMBERS;
+}
+
+static void decide(struct tsm_csv *csv, struct tsm_csv_kind *k, bool complete, bool may_ask)
 {
     const struct tsm_csv_tally *n = k->tally;
     bool numbers = has_numbers(csv, k);
     if (k->decided) { /* but for its marks */
-        if (n->any_mark) {
+        if (n->any_mark)
             decide_marks(csv, k);
-            tell_of_points(csv, k);
-        }
-        return TSM_OK;
+        return;
     }
     if (!n->numbers && !others(n) && !(knows_only(k, TSM_STRING) && n->nulls + n->empty_texts)) {
         csv->nulls_seen |= n->words;
-        k->dropped |= n->nulls >= ENOUGH && (n->words & TSM_CSV_PLAIN_NULLS);
-        return TSM_OK;
+        k->dropped |= (n->words & TSM_CSV_PLAIN_NULLS) != 0;
+        return;
     }
-    int rc = check_reading(csv, k, err);
-    if (rc != TSM_OK)
-        return rc;
     if (numbers)
         decide_marks(csv, k);
     if (numbers && !k->given && !k->takes_commas && 2 * n->forms[TSM_CSV_COMMA] > n->numbers)
         numbers = false;
-    rc = numbers ? check_marks(csv, k, err) : TSM_OK;
     if (!k->given)
         k->type = numbers ? type_of_numbers(k) : type_of_others(k);
-    if (rc == TSM_OK && !tell_of_texts(csv, k) && !k->given)
-        tell_doubts(csv, k);
-    if (rc == TSM_OK && k->type == TSM_FLOAT && !k->given)
-        tell_of_points(csv, k);
-    if (k->dropped && k->type == TSM_STRING)
-        tell_of_dropped(csv, k);
+    settle_doubt(csv, k, may_ask);
+    if (k->type == TSM_STRING && matters(csv, k))
+        guard_strings(csv, k, complete);
     csv->nulls_seen |= k->type == TSM_STRING ? 0 : n->words;
-    k->hasty = k->type == TSM_STRING && !k->known && !complete && !n->numbers && others(n) < 5;
     tsm_csv_known_add(csv->context.known, k->measurement, k->name, 1u << k->type);
     k->decided = true;
     csv->decisions++;
-    return rc;
 }
 
 /* What one column shows about the decimal mark also counts for those that do not tell. */
@@ -620,38 +475,121 @@ static void note_marks(struct tsm_csv *csv, struct tsm_csv_kind *const *kinds, s
         csv->comma_seen |= has_numbers(csv, kinds[i]) && has_commas(kinds[i]->tally);
 }
 
-/* ---- units ----------------------------------------------------------------------------------- */
+/* ---- asking ---------------------------------------------------------------------------------- */
 
-/* The unit of numbers that an earlier load has stored is not known. */
-static void tell_of_unit(struct tsm_csv *csv, const struct tsm_csv_kind *k)
+static void add_pair(struct tsm_buf *list, struct tsm_str name, struct tsm_str value)
 {
-    struct tsm_buf text = {0};
-    begin_message(&text, k, k->tally->amounts.first, ": the numbers are stored without the unit");
-    tsm_buf_printf(&text, ", in %.*s; %s", TSM_CSV_SHOWN(k->unit),
-                   knows_numbers(k) || csv->context.known->unreadable
-                       ? "if the field has another one so far, name that instead in"
-                       : "to convert later files to it, give");
-    tsm_csv_add_item(&text, "units", csv->opt->units, k->name, k->unit);
-    tsm_csv_tell(csv, knows_numbers(k) ? TSM_CSV_LOSS : TSM_CSV_HINT, 0, "%s", tsm_buf_cstr(&text));
-    tsm_buf_release(&text);
+    tsm_csv_add_name(list, name);
+    tsm_buf_printf(list, ":%.*s", (int)value.n, value.p);
 }
 
-/* Takes the unit that all numbers of a column have; 0 needs none. A database writes no units. */
-static bool decide_unit(struct tsm_csv *csv, struct tsm_csv_kind *k)
+static void offer_marks(struct tsm_csv *csv, const struct tsm_csv_tally *n)
+{
+    const bool grouped = n->forms[TSM_CSV_UNMARKED], point = memchr(n->cause.p, '.', n->cause.n);
+    const bool comma = csv->table->shape.separator != ',' &&
+                       (csv->comma_seen ? !csv->point_seen : grouped == point);
+    for (int i = 0; i < 2; i++)
+        tsm_csv_offer(&csv->questions,
+                      i == comma ? "the decimal mark is a point" : "the decimal mark is a comma",
+                      i == comma ? " --decimal ." : " --decimal ,", "");
+}
+
+static void add_null_words(const struct tsm_csv_kind *k, struct tsm_buf *list)
 {
     const struct tsm_csv_tally *n = k->tally;
+    for (size_t i = 0; i < (k->type == TSM_STRING ? n->ntexts : 1); i++) {
+        const struct tsm_str word = k->type == TSM_STRING ? n->text[i] : n->sentinel;
+        if (!tsm_csv_is_listed(tsm_buf_view(list), word))
+            tsm_csv_add_name(list, word);
+    }
+}
+
+/* Asks one question about all fields with this doubt, or as many as a message has room for. */
+static void ask_about(struct tsm_csv *csv, enum doubt what, struct tsm_csv_kind *const *kinds,
+                      size_t nkinds)
+{
+    enum { LONGEST_LIST = 400 };
+    static const struct {
+        const char *cause, *when, *options, *otherwise;
+    } texts[DOUBTS] = {
+        [MARK] = {"may have a fraction or thousands", NULL, "", NULL},
+        [COMMAS] = {"may be a number", "it is one", " --decimal ,", "it is text"},
+        [DEBITS] = {"may be negative", "it is negative", " --negative accounting", "it is text"},
+        [UNITS] = {"has a unit, which --units must name", "that is the unit to store", "",
+                   "it is text"},
+        [NULLS] = {"stands among numbers", "it means no value", "", "it is a value"},
+        [ZEROS] = {"has leading zeros", "it is a number", "", "the zeros count"},
+        [STRINGS] = {"is a number, but the stored field holds strings; tsm-edit converts it", NULL,
+                     "", "it is text"},
+    };
+    struct tsm_buf list = {0}, options = {0}, numbers = {0}, types = {0};
+    const struct tsm_csv_kind *first = NULL;
+    tsm_buf_str(&list, what == UNITS   ? csv->opt->units
+                       : what == NULLS ? csv->opt->nulls
+                                       : TSM_STR(""));
+    for (size_t i = 0;
+         i < nkinds && (what == UNITS ? list.len : types.len) < LONGEST_LIST + csv->opt->units.n;
+         i++) {
+        const struct tsm_csv_kind *k = kinds[i];
+        const bool unit = what == UNITS && k->tally->unscaled.n;
+        if ((k->tally->doubt != what && !unit) || !matters(csv, k))
+            continue;
+        first = first ? first : k;
+        const struct tsm_str type = tsm_str_of(tsm_type_name(k->type));
+        if (what == UNITS)
+            add_pair(&list, k->name, unit ? k->unit : k->tally->amounts.unit);
+        if (what == NULLS)
+            add_null_words(k, &list);
+        if (what == ZEROS)
+            add_pair(&numbers, k->name, type);
+        add_pair(&types, k->name, what == NULLS ? type : TSM_STR("string"));
+    }
+    if (first) {
+        tsm_buf_puts(&options, texts[what].options);
+        if (list.len)
+            tsm_csv_add_option(&options, what == UNITS ? "units" : "null", tsm_buf_view(&list));
+        if (what == MARK)
+            offer_marks(csv, first->tally);
+        if (texts[what].when)
+            tsm_csv_offer(&csv->questions, texts[what].when, tsm_buf_cstr(&options),
+                          tsm_buf_cstr(&numbers));
+        if (texts[what].otherwise && (what == NULLS || !knows_numbers(first)))
+            tsm_csv_offer(&csv->questions, texts[what].otherwise, "", tsm_buf_cstr(&types));
+        const struct tsm_str cell = first->tally->doubt == what ? first->tally->cause
+                                                                : first->tally->unscaled;
+        tsm_csv_question(&csv->questions, "'%.*s' in '%.*s' %s", TSM_CSV_SHOWN(cell),
+                         TSM_CSV_SHOWN(first->name), texts[what].cause);
+    }
+    tsm_buf_release(&list);
+    tsm_buf_release(&options);
+    tsm_buf_release(&numbers);
+    tsm_buf_release(&types);
+}
+
+/* ---- units ----------------------------------------------------------------------------------- */
+
+/* Takes the unit that all numbers of a column have; 0 needs none. A database writes no units. All
+ * files of a run keep the first one. Stored numbers have none, so a load asks about a unit that can
+ * change its prefix. */
+static bool decide_unit(struct tsm_csv *csv, struct tsm_csv_kind *k, bool may_ask)
+{
+    const struct tsm_csv_tally *n = k->tally;
+    const struct tsm_str unit = n->amounts.unit;
     bool wanted = k->given || knows_numbers(k);
-    if (k->decided || k->unit.n || !has_amounts(n) || n->nonzero || n->amounts.scaled.n ||
-        !tsm_csv_base_unit(n->amounts.unit).n)
+    if (k->decided || k->unit.n || !has_amounts(n) || n->nonzero || !tsm_csv_base_unit(unit).n ||
+        (!may_ask && !csv->opt->needs && tsm_csv_is_scalable(unit)))
         return false;
     if (!wanted && (!n->amounts.measured || knows(k, TSM_STRING) || csv->table->maker))
         return false;
-    k->unit_found = true;
+    const struct tsm_str first = tsm_csv_known_unit(csv->context.known, k->measurement, k->name,
+                                                    unit);
     struct tsm_csv_scale scale;
-    struct tsm_str unit = n->amounts.unit;
-    struct tsm_str first = tsm_csv_known_unit(csv->context.known, k->measurement, k->name, unit);
-    k->unit = tsm_arena_str(&csv->arena, tsm_csv_unit_scale(unit, first, &scale) ? first : unit);
-    tell_of_unit(csv, k);
+    k->unit_found = true;
+    k->unit = tsm_arena_str(&csv->arena, matters(csv, k) ? first : unit);
+    if (!tsm_csv_unit_scale(unit, k->unit, &scale) && !k->given) { /* its cells are rejected */
+        k->type = TSM_FLOAT;
+        k->given = true;
+    }
     return true;
 }
 
@@ -777,13 +715,18 @@ static struct tsm_csv_kind **count_rows(struct tsm_csv *csv, struct tsm_str rows
     struct tsm_csv_kind **open = NULL;
     size_t cap = 0;
     struct tsm_csv_scan s;
+    /* Unless commas separate the cells, any column may prove the decimal mark. */
+    bool *unread = tsm_arena_calloc(arena, csv->table->ncolumns);
+    for (size_t i = 0; i < csv->table->ncolumns && csv->table->shape.separator == ','; i++)
+        unread[i] = i != csv->table->value_column && !csv->opt->file_tag.n &&
+                    !tsm_csv_is_needed(csv->opt->needs, csv->table->columns[i].name);
     *n = 0;
     tsm_csv_scan_begin(&s, csv->table, rows, arena);
     for (enum tsm_csv_step step; (step = tsm_csv_scan_next(&s)) && step != TSM_CSV_HEADER;) {
         struct tsm_csv_kind **kinds = step == TSM_CSV_ROW ? kinds_of_row(csv, &s) : NULL;
         for (size_t i = 0; kinds && i < csv->table->ncolumns; i++) {
             struct tsm_csv_kind *k = kinds[i];
-            if (!k || (k->decided && !k->unmarked) ||
+            if (!k || unread[i] || (k->decided && !k->unmarked) ||
                 (s.cells[i].n == 0 && !tsm_csv_is_empty_text(s.cells[i])))
                 continue;
             if (!k->tally) {
@@ -807,7 +750,7 @@ int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struc
     int rc = err ? check_given_units(csv, err) : TSM_OK;
     struct tsm_csv_kind **open = count_rows(csv, rows, &arena, &n);
     for (size_t i = 0; i < n; i++)
-        units |= decide_unit(csv, open[i]);
+        units |= decide_unit(csv, open[i], err != NULL);
     if (units) { /* some texts are numbers now */
         for (size_t i = 0; i < n; i++)
             open[i]->tally = NULL;
@@ -817,10 +760,19 @@ int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struc
     }
     note_marks(csv, open, n);
     for (size_t i = 0; i < n; i++) {
-        rc = rc == TSM_OK ? decide(csv, open[i], complete, err) : rc;
-        open[i]->tally = NULL;
+        struct tsm_csv_kind *k = open[i];
+        if (err && k->unit.n && !k->unit_found && knows_only(k, TSM_STRING))
+            rc = tsm_err_set(err, TSM_EUSAGE,
+                             "csv: '%.*s' is a string field, so --units cannot apply: for numbers, "
+                             "give a new --measurement; for text, take it out of --units",
+                             TSM_CSV_SHOWN(k->name));
+        decide(csv, k, complete, err != NULL);
     }
+    for (enum doubt what = MARK; err && rc == TSM_OK && what < DOUBTS; what++)
+        ask_about(csv, what, open, n);
+    for (size_t i = 0; i < n; i++)
+        open[i]->tally = NULL;
     tsm_free(open);
     tsm_arena_release(&arena);
-    return rc;
+    return err ? tsm_csv_ask(&csv->questions, csv->opt->types, rc, err) : rc;
 }

@@ -92,6 +92,11 @@ struct tsm_str tsm_csv_base_unit(struct tsm_str unit)
     return usual ? unit : TSM_STR("");
 }
 
+bool tsm_csv_is_scalable(struct tsm_str unit)
+{
+    return unit.n && tsm_csv_is_among(tsm_csv_base_unit(unit), TSM_STR(scalable), ' ');
+}
+
 struct tsm_str tsm_csv_debit(struct tsm_str cell, char text[TSM_NUM_MAX])
 {
     struct tsm_csv_amount a;

@@ -26,6 +26,8 @@ bool tsm_csv_amount(struct tsm_str cell, struct tsm_csv_amount *out);
 struct tsm_str tsm_csv_debit(struct tsm_str cell, char text[TSM_NUM_MAX]);
 /* Returns a known unit without its prefix, such as W for kW, or "" for an unknown unit. */
 struct tsm_str tsm_csv_base_unit(struct tsm_str unit);
+/* Returns true for a unit that can change its prefix, such as W or kW. */
+bool tsm_csv_is_scalable(struct tsm_str unit);
 /* Gets the factor from unit `from` to `to`. Returns false if they differ by more than a prefix. */
 bool tsm_csv_unit_scale(struct tsm_str from, struct tsm_str to, struct tsm_csv_scale *scale);
 /* Sets *v to the float nearest to `plain` times `scale`. Returns false if invalid or infinite. */

@@ -109,8 +109,6 @@ static bool row_follows(const struct tsm_csv_table *t, struct tsm_str rest)
 enum tsm_csv_odd tsm_csv_line_kind(const struct tsm_csv_scan *s)
 {
     const struct tsm_csv_table *t = s->table;
-    if (t->sums.n && tsm_str_eq(s->record, t->sums))
-        return TSM_CSV_NOTE;
     if (t->times_known && t->time == TSM_CSV_NO_COLUMN)
         return TSM_CSV_ODD_KINDS;
     enum tsm_csv_odd kind = line_kind(t, t->time, s->record);

@@ -135,6 +135,35 @@ struct tsm_str tsm_csv_take_record(const struct tsm_csv_shape *shape, struct tsm
     return tsm_str(p, (size_t)(before_crs(p, stop) - p));
 }
 
+/* For 64 bytes with these quotes: a bit from each opening quote up to its closing one. *inside has
+ * all bits if the bytes begin between quotes, and is set for the next 64. */
+static inline uint64_t between_quotes(uint64_t quotes, uint64_t *inside)
+{
+#pragma GCC unroll 6
+    for (unsigned shift = 1; shift < 64; shift *= 2)
+        quotes ^= quotes << shift;
+    quotes ^= *inside;
+    *inside = (uint64_t)((int64_t)quotes >> 63);
+    return quotes;
+}
+
+/* Passes over lines that are surely one record each: their quotes open only at the start of a cell,
+ * and close before the line ends. Returns the start of the first other line, or of a late one. */
+static const char *skip_usual_lines(const char *p, const char *end, char separator)
+{
+    uint64_t inside = 0, edge = 1;
+    for (const char *block = p; end - block >= 64; block += 64) {
+        const uint64_t quotes = tsm_bits64_of_byte(block, '"');
+        const uint64_t newlines = tsm_bits64_of_byte(block, '\n');
+        const uint64_t edges = tsm_bits64_of_byte(block, separator) | newlines | quotes;
+        if (between_quotes(quotes, &inside) & (newlines | (quotes & ~(edges << 1 | edge))))
+            break;
+        edge = edges >> 63;
+        p = newlines ? block + 64 - __builtin_clzll(newlines) : p;
+    }
+    return p;
+}
+
 size_t tsm_csv_records(const struct tsm_csv_shape *shape, struct tsm_str text)
 {
     const char *last = text.n ? memrchr(text.p, '\n', text.n) : NULL, *p = text.p;
@@ -143,7 +172,7 @@ size_t tsm_csv_records(const struct tsm_csv_shape *shape, struct tsm_str text)
     const char *end = last + 1;
     if (!memchr(p, '"', (size_t)(end - p)))
         return (size_t)(end - text.p);
-    while (p < end) {
+    while ((p = skip_usual_lines(p, end, shape->separator)) < end) {
         bool open;
         uint32_t lines;
         const char *newline = record_end(shape, p, end, &lines, &open);
@@ -210,27 +239,48 @@ static size_t split_at_blanks(struct tsm_str record, struct tsm_arena *a, struct
     return n ? n : 1;
 }
 
-/* The usual record: it has no quote, and at most max cells. Returns 0 for any other. */
-static size_t split_plain(struct tsm_str record, char separator, struct tsm_str *cells, size_t max)
+/* Takes the quotes off n cells. False: those are not all of the record's quotes. */
+static bool unquote(struct tsm_str *cells, size_t n, size_t quotes)
 {
-    size_t n = 0, start = 0;
-    if (record.n < 16 || max == 0)
-        return 0;
-    for (size_t at = 0; at < record.n; at += 16) {
-        size_t from = at + 16 <= record.n ? at : record.n - 16; /* the last two may overlap */
-        if (tsm_bits_of_byte(record.p + from, '"'))
-            return 0;
-        for (unsigned bits = tsm_bits_of_byte(record.p + from, separator) >> (at - from); bits;
-             bits &= bits - 1) {
-            size_t stop = at + (size_t)__builtin_ctz(bits);
-            cells[n++] = tsm_str(record.p + start, stop - start);
-            start = stop + 1;
-            if (n == max)
-                return 0;
-        }
+    for (struct tsm_str *c = cells; c < cells + n; c++) {
+        if (c->n < 2 || c->p[0] != '"' || c->p[c->n - 1] != '"')
+            continue;
+        *c = tsm_str(c->n > 2 ? c->p + 1 : empty_text, c->n - 2);
+        quotes -= 2;
     }
-    cells[n] = tsm_str(record.p + start, record.n - start);
-    return n + 1;
+    return quotes == 0;
+}
+
+const char *tsm_csv_split_usual(char separator, const char *first, const char *end,
+                                struct tsm_str *cells, size_t width)
+{
+    const char *start = first;
+    struct tsm_str *cell = cells, *const last = cells + width - 1;
+    uint64_t inside = 0;
+    size_t nquotes = 0;
+    for (const char *block = first; end - block >= 64; block += 64) {
+        const uint64_t newlines = tsm_bits64_of_byte(block, '\n');
+        const uint64_t line = (newlines & -newlines) - 1;
+        const uint64_t quotes = tsm_bits64_of_byte(block, '"') & line;
+        uint64_t separators = tsm_bits64_of_byte(block, separator) & line;
+        if (quotes | inside) {
+            separators &= ~between_quotes(quotes, &inside);
+            nquotes += (size_t)__builtin_popcountll(quotes);
+        }
+        for (; separators && cell < last; separators &= separators - 1) {
+            const char *stop = block + __builtin_ctzll(separators);
+            *cell++ = tsm_str(start, (size_t)(stop - start));
+            start = stop + 1;
+        }
+        if (separators || (newlines && cell < last))
+            break;
+        if (!newlines)
+            continue;
+        const char *newline = block + __builtin_ctzll(newlines), *stop = before_crs(start, newline);
+        *cell = tsm_str(start, (size_t)(stop - start));
+        return !nquotes || unquote(cells, width, nquotes) ? newline + 1 : NULL;
+    }
+    return NULL;
 }
 
 size_t tsm_csv_split(struct tsm_str record, char separator, bool trim, struct tsm_arena *a,
@@ -238,9 +288,6 @@ size_t tsm_csv_split(struct tsm_str record, char separator, bool trim, struct ts
 {
     if (separator == TSM_CSV_BLANKS)
         return split_at_blanks(record, a, cells, max);
-    size_t plain = trim ? 0 : split_plain(record, separator, cells, max);
-    if (plain)
-        return plain;
     const char *p = record.p, *end = p + record.n;
     for (size_t n = 0;; p++) {
         struct tsm_str cell;

@@ -28,6 +28,11 @@ struct tsm_csv_shape {
  * *lines: how many it has. */
 struct tsm_str tsm_csv_take_record(const struct tsm_csv_shape *shape, struct tsm_str *text,
                                    uint32_t *lines);
+/* Splits the usual record in one pass, and returns what follows its line end. It is one line of
+ * `width` cells, and has quotes only around whole cells. For any other, and near the end of the
+ * text, the result is NULL. The separator is not TSM_CSV_BLANKS. */
+const char *tsm_csv_split_usual(char separator, const char *first, const char *end,
+                                struct tsm_str *cells, size_t width);
 /* The length of the longest prefix of text that holds whole records; 0 when there is none. */
 size_t tsm_csv_records(const struct tsm_csv_shape *shape, struct tsm_str text);
 

@@ -6,6 +6,7 @@
 #include "format/scan_bytes.h"
 #include "table/columns/number.h"
 #include "table/columns/unit.h"
+#include "table/key_cache.h"
 #include "table/needs.h"
 #include "table/table.h"
 #include "base/banned.h"
@@ -18,13 +19,13 @@ struct parsing {
     struct tsm_buf key;      /* scratch */
     struct tsm_str last_key; /* of the row before, in the arena; rows often come series by series */
     uint64_t last_hash;
+    struct tsm_csv_cached_key *keys; /* NULL: each is made anew */
     bool plain_names, plain; /* all of the table; those of the row: it fits a line for sure */
-    struct float_column {
-        const struct tsm_csv_kind *kind;
+    struct needed_column {
         size_t at;
-        bool needed;
-    } floats[64]; /* the fields of a table that suits read_floats() */
-    size_t nfloats;
+        const struct tsm_csv_kind *floats; /* if tsm_parse_float() alone can read short cells */
+    } * needed;                            /* the fields that are read */
+    size_t nneeded;
 };
 
 enum { SHORT = TSM_KEY_MAX / 4 }; /* a key and a name so long fit a line, also with escapes */
@@ -131,7 +132,7 @@ static bool make_key(struct parsing *p)
         if (!tsm_csv_fits_key(value))
             return bad_name(p, "invalid tag value: ", value, t->tags[i].column);
         tsm_escape_tag(&p->key, value);
-        p->plain = false;
+        p->plain &= tsm_find_any(value.p, end, '\\', '\\', '\\', '\\', '\\') == end;
     }
     if (t->tags_column != TSM_CSV_NO_COLUMN && !add_tags(p, p->s.cells[t->tags_column]))
         return false;
@@ -144,6 +145,27 @@ static bool make_key(struct parsing *p)
             return bad_key(p, TSM_LINE_SEPARATOR);
         p->last_key = tsm_arena_str(p->s.arena, tsm_buf_view(&p->key));
         p->last_hash = tsm_hash(p->last_key);
+    }
+    return true;
+}
+
+static bool find_key(struct parsing *p)
+{
+    struct tsm_csv_key_cells cells;
+    cells.n = cells.hash = 0;
+    for (size_t i = 0; i < p->t->ntags; i++)
+        tsm_csv_key_cell(&cells, p->s.cells[p->t->tags[i].column]);
+    struct tsm_csv_cached_key *known = p->keys ? tsm_csv_find_key(p->keys, &cells) : NULL;
+    if (known && known->key.p) {
+        p->last_key = known->key;
+        p->last_hash = known->hash;
+        return p->plain = true;
+    }
+    if (!make_key(p))
+        return false;
+    if (known && p->plain) {
+        known->key = p->last_key;
+        known->hash = p->last_hash;
     }
     return true;
 }
@@ -170,11 +192,6 @@ static enum reading check_digits(struct parsing *p, const struct tsm_csv_kind *k
     if (plain.n < 16 || f->type != TSM_FLOAT || k->given ||
         !tsm_csv_loses_digits(plain, f->value.f))
         return VALUE;
-    if (k->known >> TSM_FLOAT & 1) { /* no other type could be stored */
-        struct tsm_csv_outcome *o = &p->part->outcome;
-        o->rounded_line = o->rounded_line ? o->rounded_line : p->s.line;
-        return VALUE;
-    }
     tsm_buf_puts(&p->s.cause, "a float would lose digits; give");
     tsm_csv_add_item(&p->s.cause, "types", p->csv->opt->types, k->name, TSM_STR("float"));
     fault(p, " to round, or integer: ", plain);
@@ -276,6 +293,22 @@ static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k
     return WRONG;
 }
 
+static enum reading read_doubtful_text(struct parsing *p, const struct tsm_csv_kind *k,
+                                       struct tsm_str cell)
+{
+    cell = tsm_csv_trim(cell);
+    if (k->rejects == TSM_CSV_TEXTS) {
+        if (!cell.n || tsm_csv_is_null(p->csv, cell))
+            return NO_VALUE;
+        fault(p, "words such as None were taken for no value, but now the column has text: ", cell);
+        return WRONG;
+    }
+    if (!tsm_csv_number_form(cell) || (k->rejects != TSM_CSV_NUMBERS && !tsm_csv_has_mark(cell)))
+        return VALUE;
+    fault(p, "the column began with text, but now has a number: ", cell);
+    return WRONG;
+}
+
 static enum reading read_value(struct parsing *p, struct tsm_csv_kind *k, struct tsm_str cell,
                                struct tsm_field *f)
 {
@@ -283,19 +316,17 @@ static enum reading read_value(struct parsing *p, struct tsm_csv_kind *k, struct
         return NO_VALUE;
     if (!k->decided) {
         cell = tsm_csv_trim(cell);
-        if (cell.n && !tsm_csv_is_null(p->csv, cell))
+        if (cell.n && (!tsm_csv_is_null(p->csv, cell) ||
+                       (!k->dropped && tsm_csv_null_bit(p->csv, cell) & TSM_CSV_PLAIN_NULLS)))
             return UNDECIDED;
         p->part->outcome.guessed = true;
-        p->part->outcome.dropped += cell.n && !k->given && !k->known && !p->csv->nnulls;
         return NO_VALUE;
     }
     f->name = k->name;
     f->type = k->type;
     if (k->type == TSM_STRING) {
         f->value.s = cell;
-        if (k->hasty && !p->part->outcome.hasty && tsm_csv_number_form(cell))
-            p->part->outcome.hasty = k;
-        return VALUE;
+        return k->rejects ? read_doubtful_text(p, k, cell) : VALUE;
     }
     if (k->unmarked && tsm_csv_has_mark(cell))
         return UNDECIDED;
@@ -307,125 +338,75 @@ static enum reading read_value(struct parsing *p, struct tsm_csv_kind *k, struct
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-uint32_t tsm_csv_hash_value(const struct tsm_field *f, uint64_t seed)
+/* Decides once for a piece which cells are read, and what read_value() would ask of each. */
+static void plan_fields(struct parsing *p)
 {
-    uint64_t value = f->type == TSM_STRING    ? tsm_hash(f->value.s)
-                     : f->type == TSM_BOOLEAN ? f->value.b
-                                              : f->value.u;
-    return (uint32_t)tsm_csv_mix(seed, value);
-}
-
-static uint32_t hash_value(const struct tsm_field *f, const struct tsm_csv_column *c)
-{
-    uint32_t hash = tsm_csv_hash_value(f, c->bit * UINT64_C(0xd6e8feb86659fd93));
-    return f->type == TSM_STRING || c->label ? hash : hash & ~(uint32_t)TSM_CSV_LABEL_BITS;
-}
-
-static void note_leading(const struct parsing *p, uint32_t leading, struct tsm_csv_note *note)
-{
-    if (p->t->leading) { /* with the time mixed in, a collision does not recur in each row */
-        const uint64_t time = p->s.time_text.n ? (uint64_t)p->s.time : 0;
-        note->values = (note->values & TSM_CSV_LABEL_BITS) |
-                       ((uint32_t)tsm_csv_mix(time, leading) & TSM_CSV_LEADING_BITS) |
-                       ((uint32_t)tsm_csv_mix(time, note->values) &
-                        ~(TSM_CSV_LEADING_BITS | TSM_CSV_LABEL_BITS));
-    }
-}
-
-/* Decides once for a piece what read_value() would ask of each cell. */
-static size_t plan_floats(struct parsing *p)
-{
-    const struct tsm_csv *csv = p->csv;
-    struct tsm_csv_needs *needs = csv->opt->needs;
-    const bool all = !needs || needs->all || csv->opt->file_tag.n;
-    size_t n = 0;
-    if (!p->plain_names || !p->t->ngroups || csv->nnulls)
-        return 0;
-    for (size_t i = 0; i < p->t->ncolumns; i++) {
-        const struct tsm_csv_kind *k = p->t->group[0].kinds[i];
-        if (!k)
+    const struct tsm_csv_table *t = p->t;
+    p->needed = tsm_alloc(t->ncolumns * sizeof *p->needed);
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        if (t->columns[i].role != TSM_CSV_FIELD ||
+            (i != t->value_column && !tsm_csv_is_needed(p->csv->opt->needs, t->columns[i].name)))
             continue;
-        if (!k->decided || k->type != TSM_FLOAT || k->point_by != '.' || k->converts ||
-            !k->name.n || k->name.n > SHORT || n == sizeof p->floats / sizeof *p->floats)
-            return 0;
-        p->floats[n++] = (struct float_column){k, i, all || tsm_csv_uses(needs, k->name, 0)};
+        const struct tsm_csv_kind *k = p->plain_names && t->ngroups ? t->group[0].kinds[i] : NULL;
+        const bool floats = k && k->decided && k->type == TSM_FLOAT && k->point_by == '.' &&
+                            !k->converts && !p->csv->nnulls;
+        p->needed[p->nneeded++] = (struct needed_column){i, floats ? k : NULL};
     }
-    return n;
 }
 
-/* A quicker read_fields() for a row of short, plain floats; returns 0 for any other. It leaves out
- * the fields that tsm_csv_prune() would remove, but their values still tell whether rows clash. */
-static size_t read_floats(struct parsing *p, struct tsm_csv_note *note)
+static enum reading read_field(struct parsing *p, struct tsm_csv_kind *k, size_t column,
+                               struct tsm_field *f)
 {
-    struct tsm_points *out = p->part->points;
-    struct tsm_field *const first = &out->fields[out->nfields], *f = first;
-    uint32_t values = 0, leading = 0;
-    uint64_t bits = 0;
-    for (const struct float_column *c = p->floats; c < p->floats + p->nfloats; c++) {
-        const struct tsm_str cell = p->s.cells[c->at];
-        if (cell.n == 0)
-            continue;
-        if (cell.n >= 16 || (c->kind->unmarked && tsm_csv_has_mark(cell)) ||
-            !tsm_parse_float(cell, &f->value.f)) {
-            p->nfloats = 0; /* Similar rows may follow, and would be read twice. */
-            return 0;
-        }
-        f->name = c->kind->name;
-        f->type = TSM_FLOAT;
-        const struct tsm_csv_column *column = &p->t->columns[c->at];
-        const uint32_t hash = p->t->guessed ? hash_value(f, column) : 0;
-        bits |= column->bit;
-        values += hash;
-        leading += column->bit & p->t->leading ? hash : 0;
-        f += c->needed;
+    const enum reading r = read_value(p, k, p->s.cells[column], f);
+    const size_t length = p->last_key.n + TSM_FIELD_SEPARATOR.n + k->name.n;
+    if (r == WRONG) {
+        tsm_csv_scan_blame(&p->s, column, "");
+        tsm_csv_add_cell_advice(p->csv, k, tsm_csv_trim(p->s.cells[column]), &p->s.cause);
+    } else if (r == VALUE && length > TSM_KEY_MAX) {
+        tsm_buf_printf(&p->s.cause, "max key length exceeded: %zu > %d", length, TSM_KEY_MAX);
+        bad_key(p, "");
+    } else if (r == VALUE && k->name.n == 0) {
+        fault(p, "missing field key (column '_field')", TSM_STR(""));
     }
-    if (f == first)
-        return 0;
-    note->fields = bits;
-    note->values = values;
-    note_leading(p, leading, note);
-    return (size_t)(f - first);
+    return r == VALUE && p->s.cause.len ? WRONG : r;
+}
+
+static bool has_unread_value(const struct parsing *p)
+{
+    for (size_t i = 0, k = 0; i < p->t->ncolumns; i++) {
+        if (k < p->nneeded && p->needed[k].at == i)
+            k++;
+        else if (p->t->columns[i].role == TSM_CSV_FIELD && p->s.cells[i].n)
+            return true;
+    }
+    return false;
 }
 
 /* Appends the fields behind those of the batch; *n is their number. */
-static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *kinds, size_t *n,
-                                struct tsm_csv_note *note)
+static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *kinds, size_t *n)
 {
     struct tsm_points *out = p->part->points;
-    uint32_t leading = 0;
-    TSM_GROW(out->fields, out->nfields + p->t->ncolumns, out->capfields);
-    if (p->nfloats && out->n && p->plain && p->key.len <= SHORT && (*n = read_floats(p, note)))
-        return VALUE;
-    for (size_t i = 0; i < p->t->ncolumns; i++) {
-        if (!kinds[i])
+    TSM_GROW(out->fields, out->nfields + p->nneeded + 1, out->capfields);
+    struct tsm_field *const first = out->fields + out->nfields, *f = first;
+    const size_t longest = p->last_key.n <= SHORT ? 15 : 0; /* of a cell that loses no digit */
+    for (const struct needed_column *c = p->needed; c < p->needed + p->nneeded; c++) {
+        const struct tsm_str cell = p->s.cells[c->at];
+        if (c->floats && !cell.n)
             continue;
-        enum reading r = read_value(p, kinds[i], p->s.cells[i], &out->fields[out->nfields + *n]);
-        if (r == NO_VALUE)
+        if (c->floats && cell.n <= longest && !(c->floats->unmarked && tsm_csv_has_mark(cell)) &&
+            tsm_parse_float(cell, &f->value.f)) {
+            f->name = c->floats->name;
+            f++->type = TSM_FLOAT;
             continue;
-        if (r == WRONG) {
-            tsm_csv_scan_blame(&p->s, i, "");
-            tsm_csv_add_cell_advice(p->csv, kinds[i], tsm_csv_trim(p->s.cells[i]), &p->s.cause);
         }
-        if (r != VALUE)
+        const enum reading r = kinds[c->at] ? read_field(p, kinds[c->at], c->at, f) : NO_VALUE;
+        if (r != VALUE && r != NO_VALUE)
             return r;
-        size_t length = p->key.len + TSM_FIELD_SEPARATOR.n + kinds[i]->name.n;
-        if (length > TSM_KEY_MAX) {
-            tsm_buf_printf(&p->s.cause, "max key length exceeded: %zu > %d", length, TSM_KEY_MAX);
-            bad_key(p, "");
-        } else if (kinds[i]->name.n == 0) {
-            fault(p, "missing field key (column '_field')", TSM_STR(""));
-        }
-        if (p->s.cause.len)
-            return WRONG;
-        note->fields |= p->t->columns[i].bit;
-        if (p->t->guessed) {
-            uint32_t hash = hash_value(&out->fields[out->nfields + *n], &p->t->columns[i]);
-            note->values += hash;
-            leading += p->t->columns[i].bit & p->t->leading ? hash : 0;
-        }
-        ++*n;
+        f += r == VALUE;
     }
-    note_leading(p, leading, note);
+    if (f == first && has_unread_value(p))
+        *f++ = tsm_csv_placeholder(TSM_STR(TSM_CSV_HIDDEN));
+    *n = (size_t)(f - first);
     return *n ? VALUE : NO_VALUE;
 }
 
@@ -455,32 +436,30 @@ static enum reading read_row(struct parsing *p)
     }
     if (group == TSM_MAP_NONE)
         return UNDECIDED;
-    if (!make_key(p))
+    if (!find_key(p))
         return WRONG;
-    struct tsm_csv_note note = {.series = p->last_hash, .later = p->s.later};
-    enum reading r = read_fields(p, t->group[group].kinds, &n, &note);
+    enum reading r = read_fields(p, t->group[group].kinds, &n);
     if (r != VALUE)
         return r;
     const int64_t now = p->csv->context.live ? p->part->now : p->csv->context.now;
-    const struct tsm_point point = {
-        .raw_key = p->last_key,
-        .hash = p->last_hash,
-        .time = p->s.time_text.n ? p->s.time : now,
-        .first_field = (uint32_t)out->nfields,
-        .nfields = (uint32_t)n,
-        .line = p->s.line,
-        .text = p->s.record,
-    };
-    if (!(p->plain && p->key.len <= SHORT) && !tsm_line_fits(&point, out->fields)) {
+    TSM_GROW(out->points, out->n + 1, out->cap);
+    struct tsm_point *point = &out->points[out->n]; /* A copy of a whole point would stall. */
+    point->raw_key = p->last_key;
+    point->hash = p->last_hash;
+    point->time = p->s.time_text.n ? p->s.time : now;
+    point->first_field = (uint32_t)out->nfields;
+    point->nfields = (uint32_t)n;
+    point->line = p->s.line;
+    point->text = p->s.record;
+    if (!(p->plain && p->last_key.n <= SHORT) && !tsm_line_fits(point, out->fields)) {
         fault(p, TSM_LINE_MISFIT, TSM_STR(""));
         blame_header(p);
         return WRONG;
     }
-    if (t->name_column != TSM_CSV_NO_COLUMN)
-        note.series += 3 * tsm_hash(p->s.cells[t->name_column]);
-    tsm_buf_add(&p->part->notes, &note, sizeof note);
-    TSM_GROW(out->points, out->n + 1, out->cap);
-    out->points[out->n++] = point;
+    if (p->s.later)
+        tsm_buf_add(&p->part->notes, &(struct tsm_csv_note){out->n, p->s.later},
+                    sizeof(struct tsm_csv_note));
+    out->n++;
     out->nfields += n;
     return VALUE;
 }
@@ -503,7 +482,9 @@ void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part)
     tsm_csv_scan_begin(&p.s, p.t, part->text, &part->points->arena);
     p.s.lines = part->lines;
     p.plain_names = has_plain_names(p.t);
-    p.nfloats = plan_floats(&p);
+    plan_fields(&p);
+    if (p.plain_names && p.t->tags_column == TSM_CSV_NO_COLUMN && part->text.n > TSM_CSV_KEY_PAYS)
+        p.keys = tsm_calloc(1 << TSM_CSV_KEY_BITS, sizeof *p.keys);
     for (enum tsm_csv_step step; (step = tsm_csv_scan_next(&p.s)) && step != TSM_CSV_HEADER;) {
         enum reading r = step == TSM_CSV_ROW ? read_row(&p) : WRONG;
         part->outcome.valueless += r == NO_VALUE;
@@ -522,5 +503,7 @@ void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part)
     memcpy(part->outcome.odd, p.s.odds, sizeof p.s.odds);
     tsm_buf_release(&message);
     tsm_buf_release(&p.key);
+    tsm_free(p.needed);
+    tsm_free(p.keys);
     tsm_csv_scan_end(&p.s);
 }

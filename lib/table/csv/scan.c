@@ -1,5 +1,6 @@
 /* table/csv/scan.c: goes through the rows of a table: their cells and their time. */
 #include "base/alloc.h"
+#include "base/time.h"
 #include "base/utf8.h"
 #include "table/columns/number.h"
 #include "table/decoding.h"
@@ -28,7 +29,10 @@ struct tsm_str tsm_csv_unguard(struct tsm_str text)
 void tsm_csv_scan_begin(struct tsm_csv_scan *s, const struct tsm_csv_table *t, struct tsm_str text,
                         struct tsm_arena *a)
 {
-    *s = (struct tsm_csv_scan){.table = t, .rest = text, .sound = text.p, .arena = a};
+    *s = (struct tsm_csv_scan){.table = t, .rest = text, .arena = a};
+    s->usual = t->width && t->width == t->ncolumns && !t->trim && !t->guarded && !t->presets &&
+               t->shape.separator != TSM_CSV_BLANKS;
+    s->sound = t->unchecked && text.n ? text.p + text.n : text.p;
     s->cells = tsm_alloc(t->ncolumns * sizeof *s->cells);
 }
 
@@ -46,7 +50,7 @@ static bool is_sound(struct tsm_csv_scan *s)
 {
     enum { AHEAD = 16 << 10 };
     const struct tsm_str record = s->record;
-    if (record.p + record.n <= s->sound || s->table->unchecked)
+    if (record.p + record.n <= s->sound)
         return true;
     const size_t n = (size_t)(s->rest.p - record.p) + (s->rest.n < AHEAD ? s->rest.n : AHEAD);
     s->sound = record.p + tsm_utf8_text_length(tsm_str(record.p, n));
@@ -67,10 +71,11 @@ bool tsm_csv_scan_blame(struct tsm_csv_scan *s, size_t column, const char *advic
     return false;
 }
 
-/* Returns true for a number that was read as nanoseconds, but is a recent time in a larger unit. */
+/* Returns true for a number that lands in or around 1970, which only --precision may ask for. */
 static bool lacks_unit(const struct tsm_csv_scan *s)
 {
-    return s->time > 1000000000 && s->time < INT64_C(4100000000000000) &&
+    return s->time < 365 * TSM_DAY && s->time > -365 * TSM_DAY && !s->table->takes_1970 &&
+           (s->time || !s->table->takes_zero) &&
            tsm_csv_time_form(s->time_text, NULL) == TSM_CSV_TIME_NUMBER;
 }
 
@@ -106,9 +111,9 @@ bool tsm_csv_scan_time(struct tsm_csv_scan *s)
             ? tsm_csv_time(&t->times, s->time_text, &s->time, &s->later, &cause)
             : tsm_csv_time_in(&t->times, s->time_text, tsm_csv_trim(s->cells[t->zone_column]),
                               &s->time, &s->later, &cause)) {
-        if (t->dates_only && lacks_unit(s)) {
-            fault(s, "a number among dates needs a unit: ", s->time_text);
-            return tsm_csv_scan_blame(s, t->time, "; name it by --precision");
+        if (lacks_unit(s)) {
+            fault(s, "this number would be a time in 1970: ", s->time_text);
+            return tsm_csv_scan_blame(s, t->time, "; load such rows separately with --precision");
         }
         if (t->zone_column == TSM_CSV_NO_COLUMN && s->time_text.n <= sizeof s->last_time) {
             s->nlast_time = s->time_text.n;
@@ -206,7 +211,7 @@ static bool passes_over(struct tsm_csv_scan *s)
     return passes;
 }
 
-enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s)
+__attribute__((noinline)) static enum tsm_csv_step next_of_any_kind(struct tsm_csv_scan *s)
 {
     const struct tsm_csv_table *t = s->table;
     while (s->rest.n) {
@@ -220,7 +225,7 @@ enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s)
             continue;
         s->odd = TSM_CSV_ODD_KINDS;
         const bool sound = is_sound(s);
-        if (sound && !tsm_str_eq(text, t->sums) && read_row(s, &text))
+        if (sound && read_row(s, &text))
             return TSM_CSV_ROW;
         text = tsm_csv_after_mark(text);
         if (is_blank(text, t->shape.separator) ||
@@ -238,6 +243,48 @@ enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s)
         return TSM_CSV_HEADER;
     }
     return TSM_CSV_END;
+}
+
+/* Compares words, as a call of memcmp() would take longer. */
+static inline bool repeats_time(const struct tsm_csv_scan *s, struct tsm_str cell)
+{
+    uint64_t differs = 0, a, b;
+    if (cell.n != s->nlast_time || cell.n < sizeof a)
+        return false;
+    for (size_t at = 0; at < cell.n; at += sizeof a) {
+        const size_t from = at + sizeof a <= cell.n ? at : cell.n - sizeof a;
+        memcpy(&a, cell.p + from, sizeof a);
+        memcpy(&b, s->last_time + from, sizeof b);
+        differs |= a ^ b;
+    }
+    return !differs;
+}
+
+/* Whatever is unusual about a row is found by reading it again. */
+enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s)
+{
+    const struct tsm_csv_table *t = s->table;
+    const char *const start = s->rest.p, *const end = start + s->rest.n;
+    const char *next = s->usual
+                           ? tsm_csv_split_usual(t->shape.separator, start, end, s->cells, t->width)
+                           : NULL;
+    if (!next || next > s->sound)
+        return next_of_any_kind(s);
+    const char *stop = next - 1;
+    while (stop > start && stop[-1] == '\r')
+        stop--;
+    s->cause.len = 0;
+    if (t->time != TSM_CSV_NO_COLUMN && !t->nparts && repeats_time(s, s->cells[t->time]))
+        s->time_text = s->cells[t->time];
+    else if (!tsm_csv_scan_time(s))
+        return next_of_any_kind(s);
+    if (stop == start)
+        return next_of_any_kind(s);
+    s->record = tsm_str(start, (size_t)(stop - start));
+    s->rest = tsm_str(next, (size_t)(end - next));
+    s->line = ++s->lines;
+    s->odd = TSM_CSV_ODD_KINDS;
+    return TSM_CSV_ROW;
 }
 
 struct tsm_str tsm_csv_scan_group(struct tsm_csv_scan *s)

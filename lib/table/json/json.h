@@ -29,16 +29,12 @@ int tsm_jsonl_detect(struct tsm_csv *csv, struct tsm_str lines, struct tsm_err *
 
 /* ---- values.c ---- */
 
-#define TSM_JSONL_1980 (3652 * TSM_DAY)
-
 /* Returns true if, by its name and place, `m` may hold the time as well as `chosen` does. */
 bool tsm_jsonl_is_rival(const struct tsm_csv *csv, const struct tsm_jsonl_member *m,
                         const struct tsm_jsonl_member *chosen);
 /* Returns true if a rival's text gives another time than `time`, which was read from `chosen`. */
 bool tsm_jsonl_is_other_time(struct tsm_str name, struct tsm_str text, struct tsm_str chosen,
                              int64_t time);
-/* Returns true if the scanned time is a number so small that it may have another unit. */
-bool tsm_jsonl_is_early(const struct tsm_csv *csv, const struct tsm_csv_scan *s);
 bool tsm_jsonl_is_missing(const struct tsm_csv *csv, struct tsm_str text, enum tsm_type type);
 /* Parses trimmed text as a number or boolean of f->type. */
 bool tsm_jsonl_read_plain(struct tsm_str text, struct tsm_field *f);

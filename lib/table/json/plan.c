@@ -5,6 +5,9 @@
 #include "format/line_fit.h"
 #include "table/columns/number.h"
 #include "table/json/json.h"
+#include "table/json/template.h"
+#include "table/key_cache.h"
+#include "table/needs.h"
 #include "base/banned.h"
 
 enum {
@@ -15,41 +18,50 @@ enum {
 struct plan {
     struct tsm_str measurement;
     size_t from, time; /* the values with the measurement (or SIZE_MAX), and with the time */
-    struct item {
+    struct item {      /* a value that is used */
+        size_t at;
         struct tsm_jsonl_step step;
         struct tsm_str key;
-        size_t cell; /* its column in the table, or TSM_CSV_NO_COLUMN */
+        size_t cell; /* its column in the table, if it is part of the time; or TSM_CSV_NO_COLUMN */
         bool rival;  /* its text may make the time ambiguous */
         bool number; /* its text has no blanks, and cannot mean "no value" */
     } * items;
-    bool plain; /* line protocol surely can express the names of the fields */
+    size_t nitems;
+    bool plain;  /* line protocol surely can express the names of the fields */
+    bool unread; /* some field is not read */
 };
 
 /* The scratch memory of one thread. */
 struct reader {
     struct tsm_jsonl_line line;
+    struct tsm_jsonl_value *values;
+    size_t capvalues;
     struct tsm_csv_scan scan;
     struct tsm_tag *tags;
     size_t captags;
     struct tsm_buf key;
+    struct tsm_csv_cached_key *keys; /* NULL: each is made anew */
 };
 
 struct tsm_jsonl_plans {
-    struct tsm_csv *csv; /* its lock guards the next four, and csv->decisions */
+    struct tsm_csv *csv; /* its lock guards the next five, and csv->decisions */
     const struct tsm_csv_table *table;
     struct tsm_map places;
+    struct tsm_jsonl_templates templates;
     struct plan *all;
     size_t n, cap;
     bool has_empty;
     struct tsm_arena arena; /* points use its names, so it outlives forgotten plans */
     struct reader reader;
-    struct tsm_buf note;
+    struct tsm_points aside; /* what another thread has made of the present part */
 };
 
 static void release_reader(struct reader *r)
 {
     tsm_jsonl_line_release(&r->line);
     tsm_csv_scan_end(&r->scan);
+    tsm_free(r->values);
+    tsm_free(r->keys);
     tsm_free(r->tags);
     tsm_buf_release(&r->key);
     *r = (struct reader){0};
@@ -68,44 +80,54 @@ static const struct plan *find(const struct tsm_jsonl_plans *plans, struct tsm_j
     return find(plans, line);
 }
 
-void tsm_jsonl_plans_add(struct tsm_jsonl_plans *plans, struct tsm_jsonl_line *line,
-                         const struct tsm_jsonl_step *steps)
+void tsm_jsonl_plans_add(struct tsm_jsonl_plans *plans, struct tsm_str text,
+                         struct tsm_jsonl_line *line, const struct tsm_jsonl_step *steps)
 {
     struct tsm_csv *csv = plans->csv;
     const struct tsm_csv_table *t = csv->table;
     const struct tsm_jsonl_object *o = line->objects;
     const struct tsm_jsonl_member *from, *time = tsm_jsonl_find(o, t->columns[t->time].name);
-    const size_t size = o->n * sizeof(struct item);
     struct tsm_arena *arena = &plans->arena;
     for (size_t i = 0; i < o->n; i++)
         if (steps[i].action == TSM_JSONL_OPEN || o->members[i].name.n > LONGEST_NAME)
             return;
-    if (arena->bytes + size > LEAST_MEMORY + csv->context.memory / 16 || find(plans, line))
+    if (arena->bytes > LEAST_MEMORY + csv->context.memory / 4 || find(plans, line))
         return;
     struct plan p = {.measurement = tsm_arena_str(arena, tsm_jsonl_measurement(csv, o, &from)),
                      .time = (size_t)(time - o->members),
-                     .items = tsm_arena_alloc(arena, size),
                      .plain = true};
+    struct item *items = tsm_alloc(o->n * sizeof *items);
     p.from = from ? (size_t)(from - o->members) : SIZE_MAX;
     for (size_t i = 0; i < o->n; i++) {
         const struct tsm_jsonl_member *m = &o->members[i];
-        p.items[i] = (struct item){steps[i], tsm_arena_str(arena, m->name), TSM_CSV_NO_COLUMN,
-                                   tsm_jsonl_is_rival(csv, m, time),
-                                   m->type == TSM_FLOAT && !csv->nnulls};
-        p.items[i].step.name = tsm_arena_str(arena, steps[i].name);
-        p.items[i].step.tag = tsm_arena_str(arena, steps[i].tag);
+        const struct tsm_csv_column *c = tsm_csv_column(t, m->name);
+        const size_t cell = c && tsm_jsonl_find(o, c->name) == m ? (size_t)(c - t->columns) : 0;
+        const bool timely = c && tsm_jsonl_find(o, c->name) == m &&
+                            (c->role == TSM_CSV_TIME || cell == t->zone_column);
+        const bool rival = tsm_jsonl_is_rival(csv, m, time);
+        p.unread |= steps[i].action == TSM_JSONL_UNREAD;
+        if (steps[i].action < TSM_JSONL_FIELD && !steps[i].tag.n && !timely && !rival)
+            continue;
+        struct item *item = &items[p.nitems++];
+        *item = (struct item){i,
+                              steps[i],
+                              tsm_arena_str(arena, m->name),
+                              timely ? cell : TSM_CSV_NO_COLUMN,
+                              rival,
+                              m->type == TSM_FLOAT && !csv->nnulls};
+        item->step.name = tsm_arena_str(arena, steps[i].name);
+        item->step.tag = tsm_arena_str(arena, steps[i].tag);
         p.plain &= !steps[i].name.n || tsm_line_is_plain(TSM_STR("m"), steps[i].name);
         plans->has_empty |= steps[i].action == TSM_JSONL_EMPTY;
     }
-    for (size_t i = 0; i < t->ncolumns; i++) {
-        const struct tsm_jsonl_member *m = tsm_jsonl_find(o, t->columns[i].name);
-        if (m)
-            p.items[m - o->members].cell = i;
-    }
+    p.items = memcpy(tsm_arena_alloc(arena, p.nitems * sizeof *items), items,
+                     p.nitems * sizeof *items);
+    tsm_free(items);
     const struct tsm_str key = tsm_arena_str(arena, tsm_buf_view(&line->outline));
     pthread_rwlock_wrlock(&csv->lock);
     plans->table = t;
     tsm_map_put(&plans->places, key, tsm_hash(key), (uint32_t)plans->n);
+    tsm_jsonl_template_add(&plans->templates, text, (uint32_t)plans->n, arena);
     TSM_GROW(plans->all, plans->n + 1, plans->cap);
     plans->all[plans->n++] = p;
     pthread_rwlock_unlock(&csv->lock);
@@ -117,11 +139,40 @@ void tsm_jsonl_plans_forget(struct tsm_jsonl_plans *plans, bool new_name)
         return;
     pthread_rwlock_wrlock(&plans->csv->lock);
     plans->csv->decisions++;
-    plans->n = 0;
+    plans->n = plans->templates.n = 0;
     tsm_map_release(&plans->places);
     pthread_rwlock_unlock(&plans->csv->lock);
     plans->has_empty = false;
     release_reader(&plans->reader);
+}
+
+/* Finds the plan and the values of the text's first line by a template, and sets its length. */
+static const struct plan *match(const struct tsm_jsonl_plans *plans, struct reader *r,
+                                struct tsm_str text, size_t *length, struct tsm_arena *arena)
+{
+    TSM_GROW(r->values, plans->templates.most, r->capvalues);
+    const uint32_t at = tsm_jsonl_template_match(&plans->templates, text, r->values, length);
+    if (at == TSM_MAP_NONE || *length > TSM_LINE_MAX)
+        return NULL;
+    const struct plan *p = &plans->all[at];
+    if (p->from != SIZE_MAX &&
+        (r->values[p->from].escaped || !tsm_str_eq(p->measurement, r->values[p->from].text)))
+        return NULL;
+    for (const struct item *item = p->items; item < p->items + p->nitems; item++)
+        if (r->values[item->at].escaped && !tsm_jsonl_unescape(&r->values[item->at].text, arena))
+            return NULL;
+    return p;
+}
+
+/* The same for a line by the parser. */
+static const struct plan *parse(const struct tsm_jsonl_plans *plans, struct reader *r,
+                                struct tsm_str line, struct tsm_arena *arena)
+{
+    const bool valid = tsm_jsonl_outline(&r->line, line, plans->csv->layout.most);
+    const struct plan *p = valid ? find(plans, &r->line) : NULL;
+    for (size_t i = 0; p && i < p->nitems; i++)
+        r->values[p->items[i].at].text = tsm_arena_str(arena, r->line.values[p->items[i].at]);
+    return p;
 }
 
 static bool read_time(const struct tsm_csv_table *t, const struct plan *p, struct reader *r)
@@ -133,95 +184,150 @@ static bool read_time(const struct tsm_csv_table *t, const struct plan *p, struc
         s->cells[t->parts[i]] = TSM_STR("");
     if (t->zone_column != TSM_CSV_NO_COLUMN)
         s->cells[t->zone_column] = TSM_STR("");
-    for (size_t i = 0; i < r->line.nvalues; i++)
-        if (p->items[i].cell != TSM_CSV_NO_COLUMN)
-            s->cells[p->items[i].cell] = r->line.values[i];
+    for (const struct item *item = p->items; item < p->items + p->nitems; item++)
+        if (item->cell != TSM_CSV_NO_COLUMN)
+            s->cells[item->cell] = r->values[item->at].text;
     tsm_buf_reset(&s->cause);
-    return tsm_csv_scan_time(s);
+    return tsm_csv_scan_time(s) && !s->later;
 }
 
-/* Appends the note of a line, if a plan fits it. */
-static bool follow(const struct tsm_jsonl_plans *plans, struct reader *r, struct tsm_point point,
-                   struct tsm_arena *arena, struct tsm_buf *notes)
+static bool make_key(const struct plan *p, struct reader *r, struct tsm_series *series,
+                     struct tsm_point *point, struct tsm_points *out)
+{
+    struct tsm_csv_key_cells cells;
+    cells.n = cells.hash = 0;
+    tsm_csv_key_word(&cells, (uintptr_t)p); /* It has the names of the tags. */
+    for (size_t i = 0; i < series->ntags; i++)
+        tsm_csv_key_cell(&cells, series->tags[i].value);
+    struct tsm_csv_cached_key *known = r->keys ? tsm_csv_find_key(r->keys, &cells) : NULL;
+    if (known && known->key.p) {
+        point->raw_key = known->key;
+        point->hash = known->hash;
+        return true;
+    }
+    tsm_buf_reset(&r->key);
+    if (!p->plain || !tsm_line_make_usual_key(&r->key, series) || r->key.len >= TSM_KEY_MAX / 2)
+        return !tsm_jsonl_make_key(series, point, out->fields, &out->arena, &r->key);
+    point->raw_key = tsm_arena_str(&out->arena, tsm_buf_view(&r->key));
+    point->hash = tsm_hash(point->raw_key);
+    if (known) {
+        known->key = point->raw_key;
+        known->hash = point->hash;
+    }
+    return true;
+}
+
+/* Completes the point behind those in `out`, unless one of its values may need a message. */
+static bool follow(const struct tsm_jsonl_plans *plans, const struct plan *p, struct reader *r,
+                   struct tsm_point *point, struct tsm_points *out)
 {
     const struct tsm_csv *csv = plans->csv;
-    const bool valid = tsm_jsonl_outline(&r->line, point.text, csv->layout.most);
-    const struct plan *p = valid ? find(plans, &r->line) : NULL;
-    if (!p || !read_time(plans->table, p, r) || tsm_jsonl_is_early(csv, &r->scan))
+    if (!read_time(plans->table, p, r))
         return false;
-    const size_t n = r->line.nvalues;
-    struct tsm_jsonl_note *note = (void *)tsm_buf_room(notes,
-                                                       sizeof *note + n * sizeof *note->fields);
-    TSM_GROW(r->tags, n, r->captags);
+    TSM_GROW(out->fields, out->nfields + p->nitems + 1, out->capfields);
+    TSM_GROW(r->tags, p->nitems, r->captags);
     struct tsm_series series = {p->measurement, r->tags, 0};
-    point.time = r->scan.time;
-    for (size_t i = 0; i < n; i++) {
-        const struct tsm_jsonl_step *step = &p->items[i].step;
-        const struct tsm_str text = r->line.values[i];
-        if (p->items[i].rival &&
-            tsm_jsonl_is_other_time(p->items[i].key, text, r->line.values[p->time], point.time))
+    struct tsm_field *const fields = out->fields + out->nfields;
+    point->time = r->scan.time;
+    point->first_field = (uint32_t)out->nfields;
+    for (const struct item *item = p->items; item < p->items + p->nitems; item++) {
+        const struct tsm_jsonl_step *step = &item->step;
+        const struct tsm_str text = r->values[item->at].text;
+        if (item->rival &&
+            tsm_jsonl_is_other_time(item->key, text, r->values[p->time].text, point->time))
             return false;
         if (step->action == TSM_JSONL_EMPTY && text.n)
             return false;
         if (step->tag.n)
             series.tags[series.ntags++] = (struct tsm_tag){step->tag, text};
         if (step->action != TSM_JSONL_FIELD ||
-            (!p->items[i].number && tsm_jsonl_is_missing(csv, text, step->type)))
+            (!item->number && tsm_jsonl_is_missing(csv, text, step->type)))
             continue;
-        const struct tsm_str bare = p->items[i].number ? text : tsm_csv_trim(text);
-        struct tsm_field *f = &note->fields[point.nfields++];
-        *f = (struct tsm_field){.name = step->name, .type = step->type};
+        struct tsm_field *f = &fields[point->nfields++];
+        *f = (struct tsm_field){.name = step->name, .type = step->type, .value.s = text};
         if (f->type == TSM_STRING)
-            f->value.s = tsm_arena_str(arena, text);
-        else if (!tsm_jsonl_read_plain(bare, f) ||
-                 (f->type == TSM_FLOAT && !step->given && tsm_csv_loses_digits(bare, f->value.f)))
+            continue;
+        const struct tsm_str bare = item->number ? text : tsm_csv_trim(text);
+        if (!tsm_jsonl_read_plain(bare, f) ||
+            (f->type == TSM_FLOAT && !step->given && tsm_csv_loses_digits(bare, f->value.f)))
             return false;
     }
-    if (!point.nfields)
+    if (!point->nfields && p->unread)
+        fields[point->nfields++] = tsm_csv_placeholder(TSM_STR(TSM_CSV_HIDDEN));
+    if (!point->nfields || !make_key(p, r, &series, point, out))
         return false;
-    tsm_buf_reset(&r->key);
-    if (p->plain && tsm_line_make_usual_key(&r->key, &series) && r->key.len < TSM_KEY_MAX / 2) {
-        point.raw_key = tsm_arena_str(arena, tsm_buf_view(&r->key));
-        point.hash = tsm_hash(point.raw_key);
-    } else if (tsm_jsonl_make_key(&series, &point, note->fields, arena, &r->key)) {
-        return false;
-    }
-    *note = (struct tsm_jsonl_note){point, r->scan.later};
-    notes->len += sizeof *note + point.nfields * sizeof *note->fields;
+    out->n++;
+    out->nfields += point->nfields;
     return true;
 }
 
+/* Takes the first line off the text. Returns true if it has become a point-> */
+static bool convert(const struct tsm_jsonl_plans *plans, struct reader *r, struct tsm_str *text,
+                    uint32_t line, struct tsm_points *out)
+{
+    TSM_GROW(out->points, out->n + 1, out->cap);
+    struct tsm_point *point = &out->points[out->n];
+    point->line = line;
+    point->nfields = 0;
+    point->text.p = text->p;
+    const struct plan *p = match(plans, r, *text, &point->text.n, &out->arena);
+    if (p && point->text.n < text->n && text->p[point->text.n] == '\n')
+        *text = tsm_str(text->p + point->text.n + 1, text->n - point->text.n - 1);
+    else
+        point->text = tsm_jsonl_take_line(text);
+    p = p ? p : parse(plans, r, point->text, &out->arena);
+    return p && follow(plans, p, r, point, out);
+}
+
+/* Here outcome.table counts the plans that the part has seen. */
 void tsm_jsonl_plans_parse(const struct tsm_jsonl_plans *plans, struct tsm_csv_part *part)
 {
+    struct tsm_csv_outcome *o = &part->outcome;
     struct reader r = {0};
-    struct tsm_point p = {.line = 1};
-    part->outcome = (struct tsm_csv_outcome){.table = plans->n, .decisions = plans->csv->decisions};
-    for (struct tsm_str rest = part->text; rest.n && plans->n; p.line++) {
-        p.text = tsm_jsonl_take_line(&rest);
-        follow(plans, &r, p, &part->points->arena, &part->notes);
-    }
+    *o = (struct tsm_csv_outcome){.table = plans->n, .decisions = plans->csv->decisions};
+    if (part->text.n > TSM_CSV_KEY_PAYS)
+        r.keys = tsm_calloc(1 << TSM_CSV_KEY_BITS, sizeof *r.keys);
+    for (struct tsm_str rest = part->text; rest.n && plans->n;)
+        (void)convert(plans, &r, &rest, ++o->lines, part->points);
     release_reader(&r);
 }
 
-const struct tsm_jsonl_note *tsm_jsonl_plans_take(struct tsm_jsonl_plans *plans,
-                                                  struct tsm_csv_part *part, struct tsm_str text)
+void tsm_jsonl_plans_begin(struct tsm_jsonl_plans *plans, struct tsm_csv_part *part)
 {
-    /* Here `table` counts the plans that the part has seen, and `used` is an offset in notes. */
+    struct tsm_points *out = part->points, *aside = &plans->aside;
+    const struct tsm_csv_outcome *o = &part->outcome;
+    aside->n = 0;
+    if (out->n && out->n == o->lines && o->decisions == plans->csv->decisions) {
+        part->text.n = 0;
+        return;
+    }
+    TSM_GROW(aside->points, out->n + 1, aside->cap);
+    for (; aside->n < out->n; aside->n++)
+        aside->points[aside->n] = out->points[aside->n];
+    out->n = 0; /* Their fields stay where they are. */
+}
+
+/* Here outcome.used counts the points that were set aside and are taken. */
+void tsm_jsonl_plans_take(struct tsm_jsonl_plans *plans, struct tsm_csv_part *part)
+{
     struct tsm_csv_outcome *o = &part->outcome;
+    struct tsm_points *out = part->points;
     const bool holds = o->decisions == plans->csv->decisions;
-    if (holds && o->used < part->notes.len) {
-        const struct tsm_jsonl_note *note = (void *)(part->notes.data + o->used);
-        if (note->point.line == part->lines) {
-            o->used += sizeof *note + note->point.nfields * sizeof *note->fields;
-            return note;
+    for (struct tsm_str rest = part->text; rest.n; part->text = rest, part->lines++) {
+        const struct tsm_point *p = holds && o->used < plans->aside.n
+                                        ? &plans->aside.points[o->used]
+                                        : NULL;
+        if (p && p->line == part->lines + 1) {
+            rest = tsm_str(rest.p + p->text.n, rest.n - p->text.n);
+            (void)tsm_jsonl_take_line(&rest);
+            TSM_GROW(out->points, out->n + 1, out->cap);
+            out->points[out->n++] = *p;
+            o->used++;
+        } else if (!plans->n || (holds && o->table == plans->n) ||
+                   !convert(plans, &plans->reader, &rest, part->lines + 1, out)) {
+            return;
         }
     }
-    const struct tsm_point p = {.line = part->lines, .text = text};
-    tsm_buf_reset(&plans->note);
-    if (!plans->n || (holds && o->table == plans->n) ||
-        !follow(plans, &plans->reader, p, &part->points->arena, &plans->note))
-        return NULL;
-    return (void *)plans->note.data;
 }
 
 struct tsm_jsonl_plans *tsm_jsonl_plans_new(struct tsm_csv *csv)
@@ -234,7 +340,8 @@ struct tsm_jsonl_plans *tsm_jsonl_plans_new(struct tsm_csv *csv)
 void tsm_jsonl_plans_free(struct tsm_jsonl_plans *plans)
 {
     release_reader(&plans->reader);
-    tsm_buf_release(&plans->note);
+    tsm_points_release(&plans->aside);
+    tsm_free(plans->templates.nodes);
     tsm_map_release(&plans->places);
     tsm_arena_release(&plans->arena);
     tsm_free(plans->all);

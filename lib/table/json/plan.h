@@ -14,6 +14,7 @@
 struct tsm_jsonl_step {
     enum {
         TSM_JSONL_SKIP,
+        TSM_JSONL_UNREAD, /* a field that the query does not use */
         TSM_JSONL_FIELD,
         TSM_JSONL_EMPTY, /* an empty string in a field that has no type yet */
         TSM_JSONL_OPEN,  /* the line does not show what to do, so it gives no plan */
@@ -24,26 +25,19 @@ struct tsm_jsonl_step {
     struct tsm_str tag; /* the name of the tag that the value gives, if any */
 };
 
-/* A converted line, as it is stored in tsm_csv_part.notes. */
-struct tsm_jsonl_note {
-    struct tsm_point point;
-    int64_t later; /* as for tsm_csv_time() */
-    struct tsm_field fields[];
-};
-
 struct tsm_jsonl_plans *tsm_jsonl_plans_new(struct tsm_csv *csv);
 /* Records a step for each member of the line's only object, unless the memory is used up. */
-void tsm_jsonl_plans_add(struct tsm_jsonl_plans *plans, struct tsm_jsonl_line *line,
-                         const struct tsm_jsonl_step *steps);
-/* Withdraws the plans and their notes, before the table or the use of a name changes. If only
+void tsm_jsonl_plans_add(struct tsm_jsonl_plans *plans, struct tsm_str text,
+                         struct tsm_jsonl_line *line, const struct tsm_jsonl_step *steps);
+/* Withdraws the plans and their points, before the table or the use of a name changes. If only
  * a `new_name` is added, this is needed just for TSM_JSONL_EMPTY. */
 void tsm_jsonl_plans_forget(struct tsm_jsonl_plans *plans, bool new_name);
-/* Makes notes of the part's lines. Any thread may call this, with the lock for reading. */
+/* Makes points of the lines that fit a plan. Any thread may call this, with the lock for reading. */
 void tsm_jsonl_plans_parse(const struct tsm_jsonl_plans *plans, struct tsm_csv_part *part);
-/* Returns the note of line part->lines, which is made now if necessary, or NULL if no plan fits.
- * It must be called for each line in turn. The result is valid until the next call. */
-const struct tsm_jsonl_note *tsm_jsonl_plans_take(struct tsm_jsonl_plans *plans,
-                                                  struct tsm_csv_part *part, struct tsm_str text);
+/* Begins to settle a part. Its points are set aside, unless they are all that it gives. */
+void tsm_jsonl_plans_begin(struct tsm_jsonl_plans *plans, struct tsm_csv_part *part);
+/* Takes the lines off part->text up to the next that fits no plan, and appends their points. */
+void tsm_jsonl_plans_take(struct tsm_jsonl_plans *plans, struct tsm_csv_part *part);
 void tsm_jsonl_plans_free(struct tsm_jsonl_plans *plans);
 
 #endif

@@ -8,7 +8,6 @@
 #include "table/json/json.h"
 #include "table/json/plan.h"
 #include "table/needs.h"
-#include "table/series/history.h"
 #include "table/series/series.h"
 #include "table/time/time_sample.h"
 #include "base/banned.h"
@@ -21,11 +20,8 @@ struct rule {
     bool used;
 };
 
-/* An entry of the undo log: a row that was noted in `seen`, or else the former bits of a name. */
+/* An entry of the undo log: the former bits of a name. */
 struct undo {
-    struct tsm_csv_repeats *seen;
-    uint64_t series;
-    int64_t time;
     struct tsm_str measurement, name;
     unsigned bits;
 };
@@ -43,15 +39,13 @@ struct tsm_jsonl {
     size_t nrules, caprules;
     struct tsm_map rule_names;
     bool sampled;            /* true once the time was looked for in a sample */
-    bool recent;             /* true once a time was after 1980 */
     int64_t arrival;         /* the last time of arrival that a point got, or 0 */
     uint64_t dated, undated; /* the objects so far with their own time, and with that of arrival */
     size_t sample_dated, sample_objects;
     struct tally *tallies;
     size_t captallies;
-    struct tsm_map tally_names, quoted_names;
-    struct tsm_buf quoted; /* the value of --types that converts all numbers in quotes */
-    bool told_of_name, told_of_time, told_of_quotes, new_quotes;
+    struct tsm_map tally_names;
+    bool told_of_name;
     struct tsm_err loss;      /* why the current line is reported, if its code is set */
     struct tsm_csv_scan scan; /* reads the times, once there is a table */
     struct undo *undo;        /* what the current object has recorded */
@@ -62,6 +56,7 @@ struct tsm_jsonl {
     uint64_t line; /* counted in the whole input */
     const struct tsm_jsonl_object *object;
     bool from_database; /* true for the shapes of tsm-query and Telegraf, whose strings are meant */
+    bool unread;        /* it has a field that the query does not use */
     struct tsm_series series;
     struct tsm_jsonl_step *steps; /* what was done with each member */
     size_t captags, capsteps;
@@ -178,6 +173,25 @@ static int detect_late(struct tsm_jsonl *j, struct tsm_str text)
     return rc;
 }
 
+/* Refuses the input, unless it has a point already. `other` is a second key, or "now". */
+static int ask_time(struct tsm_jsonl *j, struct tsm_str key, struct tsm_str other)
+{
+    const bool now = tsm_str_eq(other, TSM_STR("now"));
+    tsm_buf_reset(&j->key);
+    if (!key.n)
+        tsm_buf_puts(&j->key, "no key resembles a time");
+    else if (now)
+        tsm_buf_printf(&j->key, "'%.*s' may be the time", TSM_CSV_SHOWN(key));
+    else
+        tsm_buf_printf(&j->key, "both '%.*s' and '%.*s' may be the time", TSM_CSV_SHOWN(key),
+                       TSM_CSV_SHOWN(other));
+    if (key.n)
+        tsm_csv_add_option_choice(&j->key, now ? "it is" : "the first is", "time", key);
+    tsm_csv_add_option_choice(
+        &j->key, now ? "the lines are to get the present time" : "the second is", "time", other);
+    return tsm_err_set(&j->cause, TSM_EUSAGE, "%s", tsm_buf_cstr(&j->key));
+}
+
 /* Times of arrival always increase, so that no line replaces another. */
 static int take_arrival(struct tsm_jsonl *j, int64_t *time)
 {
@@ -185,19 +199,17 @@ static int take_arrival(struct tsm_jsonl *j, int64_t *time)
     const struct tsm_str key = csv->table ? csv->table->columns[csv->table->time].name
                                           : csv->opt->time;
     if (!wants_arrival(j)) {
+        struct tsm_str other = TSM_STR("");
         if (key.n && !is_time_optional(j))
             return REJECT(j, "no time in '%.*s': name another key by --time, or give --time now",
                           TSM_CSV_SHOWN(key));
-        for (size_t i = 0; i < j->object->n; i++)
-            if (resembles_time(&j->object->members[i]))
-                return REJECT(j, "if '%.*s' is the time, name it by --time; else give --time now",
-                              TSM_CSV_SHOWN(j->object->members[i].name));
-        if (!csv->context.live)
-            return REJECT(j, "no key resembles a time: name one by --time, or give --time now");
-        if (!j->arrival)
-            tsm_csv_tell(csv, TSM_CSV_LOSS, j->line,
-                         "no key resembles a time, so such lines get that of their arrival; name "
-                         "a key by --time, or give --time now");
+        for (size_t i = 0; i < j->object->n && !other.n; i++)
+            other = resembles_time(&j->object->members[i]) ? j->object->members[i].name : other;
+        if (csv->context.live && !csv->opt->needs && other.n)
+            return REJECT(j, "if '%.*s' is the time, name it by --time; else give --time now",
+                          TSM_CSV_SHOWN(other));
+        if (!csv->context.live && !csv->opt->needs) /* a query stores nothing */
+            return ask_time(j, other, TSM_STR("now"));
     }
     tsm_jsonl_plans_forget(j->plans, false);
     const int64_t now = tsm_now();
@@ -221,9 +233,7 @@ static int check_other_times(struct tsm_jsonl *j, int64_t time)
         if (m->section == TSM_JSONL_TOP &&
             tsm_jsonl_is_other_time(m->name, m->text, chosen->text, time) &&
             tsm_jsonl_is_rival(j->csv, m, chosen))
-            return tsm_err_set(&j->cause, TSM_EUSAGE,
-                               "both '%.*s' and '%.*s' may be the time: name one by --time",
-                               TSM_CSV_SHOWN(chosen->name), TSM_CSV_SHOWN(m->name));
+            return ask_time(j, chosen->name, m->name);
     }
     return TSM_OK;
 }
@@ -249,12 +259,6 @@ static int read_time(struct tsm_jsonl *j, int64_t *time, int64_t *later)
     tsm_buf_reset(&s->cause);
     if (!tsm_csv_scan_time(s))
         return REJECT(j, "%s", tsm_buf_cstr(&s->cause));
-    if (j->recent && tsm_jsonl_is_early(j->csv, s))
-        return REJECT(j,
-                      "the time %.*s seems to have another unit than earlier ones: load such "
-                      "lines separately, with --precision",
-                      TSM_CSV_SHOWN(s->time_text));
-    j->recent |= s->time >= TSM_JSONL_1980;
     *time = s->time;
     *later = s->later;
     return j->csv->opt->time.n ? TSM_OK : check_other_times(j, *time);
@@ -364,34 +368,13 @@ static enum tsm_type usual_type(const struct tally *tally, enum tsm_type first)
     return best;
 }
 
-static void note_quotes(struct tsm_jsonl *j, const struct tsm_jsonl_member *m)
+/* Many APIs quote all numbers. Without a tally, the first value decides. */
+static bool has_quoted_numbers(const struct tally *tally, const struct tsm_jsonl_member *m)
 {
-    const uint64_t hash = tsm_hash(m->name);
     double number;
-    if (!tsm_parse_float(tsm_csv_trim(m->text), &number) ||
-        tsm_map_get(&j->quoted_names, m->name, hash) != TSM_MAP_NONE)
-        return;
-    tsm_map_put(&j->quoted_names, tsm_arena_str(&j->csv->arena, m->name), hash, 0);
-    tsm_csv_add_name(&j->quoted, m->name);
-    tsm_buf_printf(
-        &j->quoted, ":%s",
-        tsm_type_name(tsm_csv_loses_digits(m->text, number) ? exact_type(m->text) : TSM_FLOAT));
-    j->new_quotes = true;
-}
-
-/* tsm_csv_tell() would cut a long list short. */
-static void tell_of_quotes(struct tsm_jsonl *j)
-{
-    const struct tsm_csv_context *context = &j->csv->context;
-    if (!j->new_quotes || !context->tell)
-        return;
-    j->new_quotes = false;
-    tsm_buf_reset(&j->key);
-    tsm_buf_printf(&j->key,
-                   "%s: numbers in quotes are stored as strings; new fields convert them with",
-                   context->name);
-    tsm_csv_add_option(&j->key, "types", tsm_buf_view(&j->quoted));
-    context->tell(context->ctx, TSM_CSV_HINT, tsm_buf_cstr(&j->key));
+    if (tally)
+        return !tally->codes && tally->quoted > 9 * tally->types[TSM_STRING];
+    return tsm_parse_float(tsm_csv_trim(m->text), &number) && !tsm_jsonl_is_code(m, number);
 }
 
 static int add_field(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, struct tsm_str name,
@@ -411,22 +394,17 @@ static int add_field(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, stru
     if (new_string && !j->from_database &&
         (!m->text.n || tsm_csv_null_bit(j->csv, m->text) & ~(unsigned)TSM_CSV_PLAIN_NULLS)) {
         step->action = TSM_JSONL_EMPTY;
-        if (m->text.n && !j->csv->dropped++)
-            tsm_csv_tell(j->csv, TSM_CSV_LOSS, j->line,
-                         "'%s' is taken for no value in a new field; to store it, give%s",
-                         m->text.p, types_option(j, m->name, TSM_STRING));
         return TSM_OK;
     }
     const struct tally *tally = known || given != TSM_NONE ? NULL : find_tally(j, m->name, false);
     /* Strings such as "true" fit a field that begins with a boolean. */
     if (m->type != TSM_BOOLEAN || usual_type(tally, f.type) != TSM_STRING)
         f.type = usual_type(tally, f.type);
-    /* Many APIs quote all numbers. Programs that load lines rely on getting strings. */
-    if (j->csv->context.document && !j->from_database && tally && !tally->codes &&
-        tally->quoted > 9 * tally->types[TSM_STRING] && f.type == TSM_STRING)
+    if (!known && given == TSM_NONE && f.type == TSM_STRING && !j->from_database &&
+        has_quoted_numbers(tally, m))
         f.type = TSM_FLOAT;
-    if (new_string && f.type == TSM_STRING && !(tally && tally->types[TSM_STRING]))
-        note_quotes(j, m);
+    if (tsm_jsonl_is_missing(j->csv, m->text, f.type))
+        return TSM_OK;
     *step = (struct tsm_jsonl_step){TSM_JSONL_FIELD, name, f.type, given != TSM_NONE, step->tag};
     TSM_GROW(out->fields, out->nfields + 1, out->capfields);
     if (convert(j, m, given != TSM_NONE, &f) == TSM_OK)
@@ -464,7 +442,7 @@ static int read_member(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bo
     const bool is_time = timed && c && c->role == TSM_CSV_TIME &&
                          tsm_jsonl_find(j->object, c->name) == m;
     const bool reserved = tsm_str_eq(m->name, TSM_STR("time"));
-    if (is_time && (reserved || !(tsm_csv_uses(csv->opt->needs, m->name, 0) & TSM_CSV_GROUPS)))
+    if (is_time && (reserved || !(tsm_csv_uses(csv->opt->needs, m->name) & TSM_CSV_GROUPS)))
         return TSM_OK;
     const struct tsm_str name = reserved ? TSM_STR("time_") : m->name;
     const unsigned known = tsm_csv_known_get(csv->context.known, j->series.measurement, name);
@@ -474,52 +452,38 @@ static int read_member(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bo
                                  : choose_role(csv->opt, rule, m->section, known, c && c->promoted);
     if (rule)
         rule->used = true;
-    const unsigned uses = tsm_csv_uses(csv->opt->needs, name, 0);
-    /* A key that was only guessed to be a tag keeps its type for the query, too. */
-    const bool guessed = uses & TSM_CSV_COMPUTES &&
-                         (role == TSM_CSV_TAG || known & TSM_CSV_KNOWN_TAG);
-    const bool groups = (tsm_csv_needs_tag(uses, role == TSM_CSV_FIELD) || guessed) &&
-                        !(rule && rule->role == TSM_CSV_TAG) &&
-                        !tsm_jsonl_get(j->object, TSM_JSONL_TAGS, m->name);
-    if (role == TSM_CSV_IGNORED && !groups)
+    if (tsm_csv_needs_tag(tsm_csv_uses(csv->opt->needs, name), role == TSM_CSV_FIELD))
+        role = TSM_CSV_TAG;
+    if (role == TSM_CSV_IGNORED ||
+        (role == TSM_CSV_TAG && !tsm_csv_is_needed_tag(csv->opt->needs, name)))
         return TSM_OK;
+    if (role == TSM_CSV_FIELD && !tsm_csv_is_needed(csv->opt->needs, name)) {
+        j->steps[m - j->object->members].action = TSM_JSONL_UNREAD;
+        j->unread = true;
+        return TSM_OK;
+    }
     if (!name.n)
         return REJECT(j, "a key is empty");
     if (reserved && tsm_jsonl_find(j->object, name))
         return REJECT(j, "two values are named 'time_'");
-    if (reserved && once(&j->told_of_time))
-        tsm_csv_tell(csv, TSM_CSV_HINT, j->line,
-                     "no tag or field can be named 'time', so it is stored as 'time_'");
     /* A tag and a field may have the same name. */
     if (m->section != TSM_JSONL_TAGS && tsm_jsonl_get(j->object, TSM_JSONL_TAGS, m->name))
         role = TSM_CSV_FIELD;
-    if (groups || role == TSM_CSV_TAG) {
-        j->steps[m - j->object->members].tag = name;
-        add_tag(j, name, m->text);
-    }
-    bool field = role == TSM_CSV_FIELD;
-    if (groups && role != TSM_CSV_IGNORED)
-        field = uses & TSM_CSV_DOUBLED || tsm_csv_doubles(csv->opt->needs, name, !field);
-    return field ? add_field(j, m, name, rule ? rule->type : TSM_NONE, known) : TSM_OK;
+    if (role == TSM_CSV_FIELD)
+        return add_field(j, m, name, rule ? rule->type : TSM_NONE, known);
+    j->steps[m - j->object->members].tag = name;
+    add_tag(j, name, m->text);
+    return TSM_OK;
 }
 
 /* ---- points ---- */
 
-static void log_undo(struct tsm_jsonl *j, struct undo entry)
-{
-    TSM_GROW(j->undo, j->nundo + 1, j->capundo);
-    j->undo[j->nundo++] = entry;
-}
-
-/* A rejected object must not affect the types and duplicates of later ones. */
+/* A rejected object must not affect the types of later ones. */
 static void roll_back(struct tsm_jsonl *j)
 {
     while (j->nundo) {
         const struct undo *u = &j->undo[--j->nundo];
-        if (u->seen)
-            tsm_csv_retract_row(u->seen, u->series, u->time);
-        else
-            tsm_csv_known_name(j->csv->context.known, u->measurement, u->name)->bits = u->bits;
+        tsm_csv_known_name(j->csv->context.known, u->measurement, u->name)->bits = u->bits;
     }
 }
 
@@ -531,7 +495,8 @@ static void note_name(struct tsm_jsonl *j, struct tsm_str name, unsigned bit)
         return;
     j->steps->action = TSM_JSONL_OPEN;
     tsm_jsonl_plans_forget(j->plans, !known->bits);
-    log_undo(j, (struct undo){.measurement = measurement, .name = name, .bits = known->bits});
+    TSM_GROW(j->undo, j->nundo + 1, j->capundo);
+    j->undo[j->nundo++] = (struct undo){measurement, name, known->bits};
     known->bits |= bit;
 }
 
@@ -540,65 +505,6 @@ static int make_key(struct tsm_jsonl *j, struct tsm_point *p)
     struct tsm_points *out = j->part->points;
     const char *cause = tsm_jsonl_make_key(&j->series, p, out->fields, &out->arena, &j->key);
     return cause ? REJECT(j, "%s", cause) : TSM_OK;
-}
-
-/* Does the work of --duplicates keep. */
-static int number_duplicate(struct tsm_jsonl *j, struct tsm_point *p)
-{
-    struct tsm_arena *arena = &j->part->points->arena;
-    struct tsm_csv_seen before;
-    const char *tag = TSM_CSV_NUMBER_TAG;
-    enum tsm_csv_repeat is = tsm_csv_note_row(&j->csv->repeats, p->hash, p->time, 1, 0, &before);
-    log_undo(j, (struct undo){.seen = &j->csv->repeats, .series = p->hash, .time = p->time});
-    if (is == TSM_CSV_UNCHECKED)
-        return REJECT(j, "this line may replace one that is no longer in memory: give more "
-                         "--memory, or sort the input by time");
-    if (is == TSM_CSV_NEW)
-        return TSM_OK;
-    while (tsm_jsonl_find(j->object, tsm_str_of(tag)))
-        tag = tsm_arena_printf(arena, "%s_", tag);
-    add_tag(j, tsm_str_of(tag), tsm_str_of(tsm_arena_printf(arena, "%" PRIu32, before.values + 2)));
-    return make_key(j, p);
-}
-
-/* Lines of one time may complete each other, so each field is compared by itself. */
-static int check_overwrite(struct tsm_jsonl *j, const struct tsm_point *p)
-{
-    struct tsm_csv *csv = j->csv;
-    struct tsm_csv_repeats *seen = csv->context.samples ? csv->context.samples : &csv->repeats;
-    struct tsm_csv_seen before;
-    for (size_t i = 0; i < p->nfields; i++) {
-        const struct tsm_field *f = &j->part->points->fields[p->first_field + i];
-        const uint64_t column = tsm_csv_mix(p->hash, tsm_hash(f->name));
-        const uint32_t value = tsm_csv_hash_value(f, column);
-        enum tsm_csv_repeat is = tsm_csv_note_row(seen, column, p->time, 1, value, &before);
-        if (is != TSM_CSV_REPEAT)
-            log_undo(j, (struct undo){.seen = seen, .series = column, .time = p->time});
-        if (is == TSM_CSV_UNCHECKED && !csv->unchecked.n++)
-            tsm_csv_tell(csv, TSM_CSV_HINT, j->line,
-                         "this line is out of order, and was compared with only a part of the "
-                         "earlier ones; more --memory finds all duplicates");
-        if (is != TSM_CSV_REPEAT || before.values == value)
-            continue;
-        tsm_csv_note_row(seen, column, p->time, 1, before.values,
-                         &before); /* the first one stays */
-        csv->failed = true;        /* A checkpoint must let all lines load again. */
-        if (f->type == TSM_STRING
-                ? tsm_csv_time_form(f->value.s, NULL) >= TSM_CSV_DATE
-                : tsm_csv_number_of(f) > 1e9 && tsm_csv_has_word(f->name, "ts time timestamp"))
-            return REJECT(
-                j,
-                "an earlier line has the same series and time, but another '%.*s': if that "
-                "is the time, name it by --time; else give --tags or --duplicates. Load "
-                "all lines into a new measurement",
-                TSM_CSV_SHOWN(f->name));
-        return REJECT(j,
-                      "an earlier line has the same series and time, but another '%.*s': load "
-                      "all lines into a new measurement, with --tags for the keys that name a "
-                      "series, or --duplicates keep or --duplicates last",
-                      TSM_CSV_SHOWN(f->name));
-    }
-    return TSM_OK;
 }
 
 /* Later lines and files get the same tags and types. */
@@ -632,7 +538,7 @@ static int read_members(struct tsm_jsonl *j, bool timed)
             "this JSON needs one of the options --measurement and --measurement-column");
     if (from && !opt->measurement_column && o->n == o->names[TSM_JSONL_TOP].used &&
         once(&j->told_of_name))
-        tsm_csv_tell(j->csv, TSM_CSV_HINT, j->line,
+        tsm_csv_tell(j->csv, TSM_CSV_REMARK, j->line,
                      "the key 'name' is taken for the measurement, as in answers of tsm-query; if "
                      "it is none, give --measurement");
     TSM_GROW(j->steps, o->n, j->capsteps);
@@ -656,11 +562,12 @@ static bool is_empty_metric(const struct tsm_jsonl_object *o, struct tsm_str tex
 static int read_object(struct tsm_jsonl *j, struct tsm_str text)
 {
     struct tsm_csv *csv = j->csv;
-    const struct tsm_points *out = j->part->points;
+    struct tsm_points *out = j->part->points;
     struct tsm_point p = {
         .first_field = (uint32_t)out->nfields, .line = j->part->lines, .text = text};
     const int64_t arrival = j->arrival;
     int64_t later = 0;
+    j->unread = false;
     int rc = read_time(j, &p.time, &later);
     const bool timed = j->arrival == arrival;
     if (rc == TSM_OK && !(timed && is_empty_metric(j->object, text)))
@@ -668,43 +575,22 @@ static int read_object(struct tsm_jsonl *j, struct tsm_str text)
     if (rc != TSM_OK)
         return rc;
     ++*(timed ? &j->dated : &j->undated);
+    if (out->nfields == p.first_field && j->unread && !j->loss.code) {
+        TSM_GROW(out->fields, out->nfields + 1, out->capfields);
+        out->fields[out->nfields++] = tsm_csv_placeholder(TSM_STR(TSM_CSV_HIDDEN));
+    }
     p.nfields = (uint32_t)out->nfields - p.first_field;
-    if (!p.nfields && !j->loss.code && !csv->valueless++)
-        tsm_csv_tell(csv, TSM_CSV_LOSS, j->line, "lines without a field value are not stored");
+    csv->valueless += !p.nfields && !j->loss.code;
     if (!p.nfields || (rc = make_key(j, &p)) != TSM_OK)
         return rc;
-    tsm_csv_settle_local_time(csv, &p, later, j->line);
-    if (timed && csv->opt->duplicates != TSM_CSV_KEEP_LAST)
-        rc = csv->opt->duplicates ? number_duplicate(j, &p) : check_overwrite(j, &p);
-    if (rc == TSM_OK)
-        add_point(j, &p);
-    return rc;
+    if (later)
+        tsm_buf_add(&j->part->notes, &(struct tsm_csv_note){out->n, later},
+                    sizeof(struct tsm_csv_note));
+    add_point(j, &p);
+    return TSM_OK;
 }
 
 /* ---- lines ---- */
-
-/* Does what is left of read_object() for a line that has followed a plan. */
-static int settle_note(struct tsm_jsonl *j, const struct tsm_jsonl_note *note)
-{
-    struct tsm_points *out = j->part->points;
-    struct tsm_point p = note->point;
-    p.first_field = (uint32_t)out->nfields;
-    TSM_GROW(out->fields, out->nfields + p.nfields, out->capfields);
-    memcpy(out->fields + out->nfields, note->fields, p.nfields * sizeof *note->fields);
-    j->nundo = 0;
-    j->dated++;
-    tsm_csv_settle_local_time(j->csv, &p, note->later, j->line);
-    if (!j->csv->opt->duplicates && check_overwrite(j, &p) != TSM_OK) {
-        roll_back(j);
-        j->loss = j->cause;
-        return j->loss.code;
-    }
-    j->recent |= note->point.time >= TSM_JSONL_1980;
-    out->nfields += p.nfields;
-    TSM_GROW(out->points, out->n + 1, out->cap);
-    out->points[out->n++] = p;
-    return TSM_OK;
-}
 
 static int read_line(struct tsm_jsonl *j, struct tsm_str text)
 {
@@ -714,7 +600,6 @@ static int read_line(struct tsm_jsonl *j, struct tsm_str text)
     j->loss.code = tsm_jsonl_parse(&line, text, j->csv->layout.most, &j->loss);
     for (size_t i = 0; i < line.n; i++) {
         const size_t nfields = out->nfields;
-        const bool recent = j->recent;
         j->nundo = 0;
         j->object = line.objects + i;
         if ((i > 0 || detect_late(j, text) == TSM_OK) && read_object(j, text) == TSM_OK)
@@ -722,12 +607,10 @@ static int read_line(struct tsm_jsonl *j, struct tsm_str text)
         if (j->loss.code != TSM_EUSAGE)
             j->loss = j->cause;
         out->nfields = nfields;
-        j->recent = recent;
         roll_back(j);
     }
-    if (line.n == 1 && out->n > npoints && !j->loss.code && !j->arrival &&
-        j->csv->opt->duplicates != TSM_CSV_KEEP_ALL)
-        tsm_jsonl_plans_add(j->plans, &line, j->steps);
+    if (line.n == 1 && out->n > npoints && !j->loss.code && !j->arrival)
+        tsm_jsonl_plans_add(j->plans, text, &line, j->steps);
     j->object = NULL;
     tsm_jsonl_line_release(&line);
     return j->loss.code;
@@ -743,37 +626,41 @@ int tsm_jsonl_settle(struct tsm_jsonl *j, struct tsm_csv_part *part, uint64_t li
 {
     struct tsm_csv *csv = j->csv;
     j->part = part;
-    if (part->text.n && once(&j->sampled)) {
+    const bool first = part->text.n && once(&j->sampled);
+    if (first) {
         const struct tsm_str sample = csv->sample.len ? tsm_buf_view(&csv->sample) : part->text;
         int rc = tsm_jsonl_detect(csv, sample, err);
         if (rc != TSM_OK)
             return tsm_err_wrap(err, rc, "%s", csv->context.name);
         survey(j, sample);
-        tsm_csv_tell_json_decisions(csv);
     }
-    while (part->text.n) {
+    tsm_jsonl_plans_begin(j->plans, part);
+    j->dated += part->points->n;
+    for (;;) {
+        const size_t before = part->points->n;
+        tsm_jsonl_plans_take(j->plans, part);
+        j->dated += part->points->n - before;
+        if (!part->text.n)
+            break;
         const struct tsm_str text = tsm_jsonl_take_line(&part->text);
         j->line = line + ++part->lines;
-        const struct tsm_jsonl_note *note = tsm_jsonl_plans_take(j->plans, part, text);
-        int rc = note ? settle_note(j, note) : read_line(j, text);
+        int rc = read_line(j, text);
         /* Once a pipe is running, one odd message must not end it. */
         if (rc == TSM_EUSAGE && !csv->points && !part->points->n)
             return tsm_err_set(err, rc, "%s:%" PRIu64 ": %s", csv->context.name, j->line,
                                j->loss.msg);
         if (rc == TSM_OK)
             continue;
+        struct tsm_buf cause = {0};
+        tsm_csv_add_as_line(&cause, tsm_str_of(j->loss.msg));
         tsm_buf_reset(&j->key);
-        tsm_line_error(&j->key, text, j->loss.msg);
+        tsm_line_error(&j->key, text, tsm_buf_cstr(&cause));
+        tsm_buf_release(&cause);
         part->reject(part->ctx, part->lines, text, tsm_buf_cstr(&j->key));
     }
-    /* A pipe may never end, so it gets the hint early. */
-    if (csv->context.live && j->new_quotes && once(&j->told_of_quotes))
-        tell_of_quotes(j);
-    int rc = csv->table && part->points->n
-                 ? tsm_csv_check_overwrite(csv, part->points, tsm_csv_period_of(part->points), err)
-                 : TSM_OK;
-    csv->points += part->points->n;
-    return rc == TSM_OK ? rc : tsm_err_wrap(err, rc, "%s", csv->context.name);
+    if (first)
+        tsm_csv_tell_json_decisions(csv, part->points);
+    return TSM_OK;
 }
 
 struct tsm_jsonl *tsm_jsonl_new(struct tsm_csv *csv)
@@ -784,7 +671,6 @@ struct tsm_jsonl *tsm_jsonl_new(struct tsm_csv *csv)
     add_rules(j, csv->opt->tags, TSM_CSV_TAG);
     add_rules(j, csv->opt->fields, TSM_CSV_FIELD);
     add_rules(j, csv->opt->types, TSM_CSV_FREE);
-    tsm_buf_str(&j->quoted, csv->opt->types);
     return j;
 }
 
@@ -802,12 +688,12 @@ void tsm_jsonl_close(struct tsm_jsonl *j)
     struct tsm_csv *csv = j->csv;
     for (size_t i = 0; i < j->nrules && (csv->points || csv->valueless); i++)
         if (!j->rules[i].used)
-            tsm_csv_tell(csv, csv->points ? TSM_CSV_LOSS : TSM_CSV_FAILURE, 0,
-                         "no line has a tag or field '%.*s'", TSM_CSV_SHOWN(j->rules[i].name));
+            tsm_csv_tell(csv,
+                         !csv->points       ? TSM_CSV_FAILURE
+                         : j->rules[i].role ? TSM_CSV_HINT
+                                            : TSM_CSV_REMARK,
+                         0, "no line has a tag or field '%.*s'", TSM_CSV_SHOWN(j->rules[i].name));
     tsm_csv_scan_end(&j->scan);
-    tell_of_quotes(j);
-    tsm_buf_release(&j->quoted);
-    tsm_map_release(&j->quoted_names);
     tsm_map_release(&j->tally_names);
     tsm_free(j->tallies);
     tsm_map_release(&j->rule_names);

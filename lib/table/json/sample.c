@@ -84,7 +84,6 @@ static bool add_columns(struct tsm_csv *csv, struct tsm_csv_table *t,
                         ? TSM_CSV_TAG
                         : TSM_CSV_FIELD,
             .type = TSM_NONE,
-            .bit = UINT64_C(1) << t->ncolumns % 64,
             .listed = tsm_csv_is_listed(csv->opt->types, name),
             .stored = known & ~(unsigned)TSM_CSV_KNOWN_TAG,
         };
@@ -139,18 +138,8 @@ static bool has_given_time(struct tsm_csv_table *t, struct tsm_str time)
 
 static void adopt_table(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows)
 {
-    const struct tsm_str time = t->columns[t->time].name;
-    struct tsm_csv_keys keys = {0};
-    if (!csv->opt->time.n && tsm_csv_time_name(time) != TSM_CSV_NAMES_TIME)
-        tsm_csv_tell(csv, TSM_CSV_HINT, 0,
-                     "the time is taken from '%.*s'; --time names another key",
-                     TSM_CSV_SHOWN(time));
-    if (t->guessed) {
-        tsm_csv_find_constants(csv, t, rows);
-        tsm_csv_find_keys(csv, t, rows, &keys);
-    }
-    if (keys.verdict == TSM_CSV_SURE)
-        tsm_csv_make_tags(csv, t, keys.columns);
+    if (t->guessed)
+        tsm_csv_find_tags(csv, t, rows);
     tsm_csv_order_tags(t);
     csv->table = t;
 }

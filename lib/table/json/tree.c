@@ -2,12 +2,11 @@
 #include "table/json/tree.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <stdlib.h>
 #include <unistd.h>
 #include <yajl/yajl_parse.h>
 
 #include "base/alloc.h"
+#include "sys/paged.h"
 #include "table/json/json.h"
 #include "base/banned.h"
 
@@ -31,22 +30,13 @@ struct tsm_json_tree {
 
 static void write_at(struct tsm_json_spill *s, const void *p, size_t n, size_t at)
 {
-    for (size_t done = 0; done < n && !s->error;) {
-        ssize_t wrote = pwrite(s->fd, (const char *)p + done, n - done, (off_t)(at + done));
-        s->error = wrote < 0 ? errno : 0;
-        done += (size_t)wrote;
-    }
+    s->error = s->error ? s->error : tsm_temp_file_write(s->fd, p, n, at);
 }
 
 static void flush(struct tsm_json_spill *s)
 {
-    if (!s->filed) {
-        const char *folder = getenv("TMPDIR");
-        char *path = tsm_asprintf("%s/tsm-json-XXXXXX", folder && *folder ? folder : "/var/tmp");
-        s->fd = mkostemp(path, O_CLOEXEC);
-        s->error = s->fd < 0 || unlink(path) != 0 ? errno : 0;
-        tsm_free(path);
-    }
+    if (!s->filed && (s->fd = tsm_temp_file_open()) < 0)
+        s->error = errno;
     write_at(s, s->tail.data, s->tail.len, s->filed);
     s->filed += s->tail.len;
     s->tail.len = 0;
@@ -60,7 +50,7 @@ void tsm_json_spill_trim(struct tsm_json_spill *s)
 
 int tsm_json_spill_view(struct tsm_json_spill *s, struct tsm_str *all, struct tsm_err *err)
 {
-    static const char name[] = "temporary file (TMPDIR)";
+    static const char name[] = TSM_TEMP_FILE;
     *all = tsm_buf_view(&s->tail);
     if (!s->filed)
         return TSM_OK;

@@ -8,13 +8,6 @@
 #include "table/time/time_sample.h"
 #include "base/banned.h"
 
-/* Returns true for names such as HourDK or HourLocal beside HourUTC. */
-static bool is_local_twin(struct tsm_str name, struct tsm_str utc)
-{
-    return utc.n > 3 && tsm_csv_has_word(tsm_str(utc.p + utc.n - 3, 3), "utc gmt") &&
-           name.n <= utc.n + 2 && tsm_str_starts(name, tsm_str(utc.p, utc.n - 3));
-}
-
 bool tsm_jsonl_is_rival(const struct tsm_csv *csv, const struct tsm_jsonl_member *m,
                         const struct tsm_jsonl_member *chosen)
 {
@@ -24,7 +17,9 @@ bool tsm_jsonl_is_rival(const struct tsm_csv *csv, const struct tsm_jsonl_member
         return false;
     return tsm_str_eq(m->name, TSM_STR("time")) ||
            (tsm_csv_time_name(chosen->name) != TSM_CSV_NAMES_TIME && !csv->table->intervals &&
-            !is_local_twin(m->name, chosen->name) && !tsm_csv_has_word(m->name, "monotonic"));
+            !tsm_csv_is_local_twin(m->name, chosen->name) &&
+            !tsm_csv_is_local_twin(chosen->name, m->name) &&
+            !tsm_csv_has_word(m->name, "monotonic"));
 }
 
 bool tsm_jsonl_is_other_time(struct tsm_str name, struct tsm_str text, struct tsm_str chosen,
@@ -42,12 +37,6 @@ bool tsm_jsonl_is_other_time(struct tsm_str name, struct tsm_str text, struct ts
     return digits >= DIGITS && (digits - DIGITS) % 3 == 0 &&
            tsm_parse_int(tsm_str(text.p, DIGITS), &seconds) && seconds != time / TSM_SEC &&
            imaxabs(seconds - time / TSM_SEC) < DECADE;
-}
-
-bool tsm_jsonl_is_early(const struct tsm_csv *csv, const struct tsm_csv_scan *s)
-{
-    return s->time < TSM_JSONL_1980 && !csv->opt->times.unit && !s->table->times.format &&
-           tsm_csv_time_form(s->time_text, NULL) == TSM_CSV_TIME_NUMBER;
 }
 
 /* The words of --null count in any field. The usual ones, such as N/A, are valid strings. */

@@ -4,10 +4,11 @@
  * and a constant status is never chosen. */
 #include "base/alloc.h"
 #include "base/sort.h"
-#include "base/time.h"
 #include "format/line_exact.h"
 #include "table/columns/number.h"
 #include "table/columns/unit.h"
+#include "table/needs.h"
+#include "table/series/repeats.h"
 #include "table/series/series.h"
 #include "table/time/time_sample.h"
 #include "base/banned.h"
@@ -16,7 +17,7 @@ enum {
     CANDIDATES = 24, /* columns; each costs a pass over the sample */
     LONGEST_TAG = 1024,
     FEW_SERIES = 100,
-    FEW_IDS = 16,
+    KNOWN = 64,
     LEAST_CELLS = 1 << 16,
 };
 
@@ -50,41 +51,33 @@ static bool is_amount(struct tsm_str s)
            (!a.joined || tsm_csv_has_mark(s) || tsm_csv_base_unit(a.unit).n);
 }
 
-enum tsm_csv_content tsm_csv_content(const struct tsm_csv_column *c, struct tsm_str cell)
+enum content { LABELS, WHOLE, FRACTIONS, TIMES };
+
+static enum content content_of_number(bool id, struct tsm_str cell)
+{
+    return tsm_csv_has_mark(cell) ? FRACTIONS : id ? LABELS : WHOLE;
+}
+
+/* Classifies a trimmed, non-empty cell. A whole number counts as a label, like most text, if the
+ * column's name suggests an id. The words true and false count as whole numbers. */
+static enum content content_of(const struct tsm_csv_column *c, struct tsm_str cell)
 {
     bool truth;
     if (tsm_csv_number_form(cell) || is_amount(cell))
-        return tsm_csv_has_mark(cell) ? TSM_CSV_FRACTIONS
-               : names_id(c->name)    ? TSM_CSV_LABELS
-                                      : TSM_CSV_WHOLE;
+        return content_of_number(names_id(c->name), cell);
     if (cell.n > 1 && tsm_line_boolean(cell, &truth))
-        return TSM_CSV_WHOLE;
+        return WHOLE;
     const char *colon = cell.n >= 5 ? memchr(cell.p + 1, ':', 2) : NULL;
     uint64_t digit;
     if (tsm_parse_uint(tsm_str(cell.p, 1), &digit) &&
         (tsm_csv_time_name(c->name) || (colon && cell.n < 17)))
-        return TSM_CSV_TIMES; /* in a form that is not recognised; a MAC address is longer */
+        return TIMES; /* in a form that is not recognised; a MAC address is longer */
     /* 1.8.0 is a register rather than a date */
     bool timely = cell.n >= 8 || memchr(cell.p, ':', cell.n);
-    return timely && tsm_csv_time_form(cell, NULL) ? TSM_CSV_TIMES : TSM_CSV_LABELS;
+    return timely && tsm_csv_time_form(cell, NULL) ? TIMES : LABELS;
 }
 
-bool tsm_csv_may_name_source(const struct tsm_csv_column *c)
-{
-    if (!c->label || !c->constant.n)
-        return false;
-    /* These may also be Texas, or gas. */
-    if (tsm_csv_has_word(c->name, "state estado type") && !tsm_csv_has_word(c->name, "status"))
-        return !tsm_csv_has_word(c->constant, "actual estimated final provisional preliminary "
-                                              "measured corrected validated running idle off");
-    return !tsm_csv_has_word(c->name, "status statut zustand flag flags qc qualifier validity") &&
-           !tsm_csv_has_only(c->name,
-                             "quality qualität condition conditions weather wetter sky summary "
-                             "remark remarks comment note notes",
-                             "data reading value code text");
-}
-
-uint64_t tsm_csv_series_of(const struct tsm_csv_scan *s)
+static uint64_t series_of(const struct tsm_csv_scan *s)
 {
     uint64_t series = 0;
     for (size_t i = 0; i < s->table->ncolumns; i++) {
@@ -96,30 +89,6 @@ uint64_t tsm_csv_series_of(const struct tsm_csv_scan *s)
     return series;
 }
 
-const char *tsm_csv_repeating_zone(const struct tsm_csv_scan *s)
-{
-    static const struct {
-        int month, week, hour; /* week: the first day that the Sunday can be */
-        const char *zone;
-    } changes[] = {{10, 25, 1, "Europe/London"},
-                   {10, 25, 2, "Europe/Berlin"},
-                   {10, 25, 3, "Europe/Helsinki"},
-                   {11, 1, 1, "America/New_York"},
-                   {4, 1, 2, "Australia/Sydney"}};
-    const struct tsm_str text = s->time_text;
-    int year, month, day;
-    if (!tsm_csv_zone_is_utc(&s->table->times.zone) || !text.n || s->time / TSM_DAY % 7 != 3 ||
-        text.p[text.n - 1] == 'Z' || memchr(text.p, '+', text.n) ||
-        (!s->table->times.format && tsm_csv_number_form(text)))
-        return NULL;
-    tsm_date_of_days(s->time / TSM_DAY, &year, &month, &day);
-    for (size_t i = 0; i < sizeof changes / sizeof *changes; i++)
-        if (month == changes[i].month && day >= changes[i].week && day < changes[i].week + 7 &&
-            s->time % TSM_DAY / TSM_HOUR == changes[i].hour)
-            return changes[i].zone;
-    return NULL;
-}
-
 /* ---- the sample as hashes -------------------------------------------------------------------- */
 
 struct cell {
@@ -129,19 +98,21 @@ struct cell {
 
 struct field {
     size_t column, place; /* in the table, and among the cells of a row */
-    size_t contents[TSM_CSV_TIMES + 1], numbers, distinct;
-    enum tsm_csv_content content;
-    bool numeric;  /* its words are not stored */
-    bool unfit;    /* for a tag */
-    bool dated;    /* its times are more than clocks */
-    bool measured; /* nothing suggests that it names a series, or a time */
+    size_t contents[TIMES + 1], numbers, distinct;
+    enum content content;
+    bool numeric; /* its words are not stored */
+    bool unfit;   /* for a tag */
+    bool id;      /* by its name */
     bool key;
+    struct known { /* by the hash of a text: what read_cell() has found */
+        struct cell cell;
+        uint8_t content;
+        bool counts;
+    } known[KNOWN];
 };
 
 struct row {
     uint64_t series, time; /* the first with the fields that are keys */
-    const char *zone;
-    uint32_t line;
 };
 
 struct grid {
@@ -149,8 +120,7 @@ struct grid {
     struct field *fields;
     struct row *rows;
     struct cell *cells;
-    size_t nfields, nrows, zoned;
-    bool ledger; /* from is_ledger() */
+    size_t nfields, nrows;
     /* A hash table of groups of rows, and the values that each group has so far. */
     struct group {
         uint64_t key;
@@ -165,23 +135,29 @@ static struct cell read_cell(const struct tsm_csv *csv, const struct tsm_csv_col
 {
     struct cell cell = {.text = (uint32_t)tsm_hash(text)};
     union tsm_value v;
+    struct known *known = &f->known[cell.text % KNOWN];
+    if (text.n && known->cell.text == cell.text && known->cell.value) {
+        f->contents[known->content] += known->counts;
+        f->numbers += !(known->cell.value & 1);
+        return known->cell;
+    }
+    *known = (struct known){0};
     f->unfit |= text.n && (text.n > LONGEST_TAG || !tsm_csv_fits_key(text));
     text = tsm_csv_trim(text);
     if (text.n == 0)
         return cell;
     cell.value = cell.text | 1;
-    if (tsm_csv_is_null(csv, text))
-        return cell;
-    enum tsm_csv_content content = tsm_csv_content(c, text);
-    if (!f->contents[content]++ && content == TSM_CSV_TIMES)
-        f->dated = tsm_csv_resembles_time(text);
-    if (text.n < 16 && tsm_parse_float(text, &v.f))
-        cell.value = (uint32_t)tsm_csv_mix(0, v.u);
-    else if (!tsm_csv_number_form(text) && !is_amount(text))
-        return cell;
-    f->numbers++;
-    cell.value = cell.value << 2 | 2;
-    return cell;
+    const bool plain = text.n < 16 && tsm_parse_float(text, &v.f);
+    known->counts = (plain && !csv->nnulls) || !tsm_csv_is_null(csv, text);
+    if (known->counts) {
+        known->content = plain ? content_of_number(f->id, text) : content_of(c, text);
+        f->contents[known->content]++;
+    }
+    if (known->counts && (plain || tsm_csv_number_form(text) || is_amount(text))) {
+        f->numbers++;
+        cell.value = (plain ? (uint32_t)tsm_csv_mix(0, v.u) : cell.value) << 2 | 2;
+    }
+    return known->cell = cell;
 }
 
 static void read_rows(struct grid *g, const struct tsm_csv *csv, struct tsm_str text)
@@ -203,53 +179,32 @@ static void read_rows(struct grid *g, const struct tsm_csv *csv, struct tsm_str 
             g->cells[g->nrows * g->nfields + i] = read_cell(csv, &g->t->columns[at], &g->fields[i],
                                                             s.cells[at]);
         }
-        g->rows[g->nrows] = (struct row){tsm_csv_series_of(&s),
-                                         s.time_text.n ? (uint64_t)s.time : 0,
-                                         tsm_csv_repeating_zone(&s), s.line};
-        g->zoned += g->rows[g->nrows++].zone != NULL;
+        g->rows[g->nrows++] = (struct row){series_of(&s), s.time_text.n ? (uint64_t)s.time : 0};
     }
     tsm_csv_scan_end(&s);
     tsm_arena_release(&arena);
 }
 
-/* Reads the digits and the sign of an amount, which suits any marks if the decimals are fixed. */
-static int64_t cents_of(struct tsm_str s)
+/* A quick pass, which is all that a file with one series needs. */
+static bool is_in_order(const struct tsm_csv_table *t, struct tsm_str rows)
 {
-    int64_t n = 0;
-    for (size_t i = 0; i < s.n && n < INT64_MAX / 100; i++)
-        n = tsm_csv_is_digit(s.p[i]) ? 10 * n + (s.p[i] - '0') : n;
-    return s.n && memchr(s.p, '-', s.n) ? -n : n;
-}
-
-/* Returns true if one field is the running sum of another in all rows, downwards or upwards. Each
- * row then counts in that balance, so none is the correction of another. */
-static bool is_ledger(const struct grid *g, struct tsm_str text)
-{
-    const size_t n = g->nfields < CANDIDATES ? g->nfields : CANDIDATES;
-    int64_t now[CANDIDATES] = {0}, last[CANDIDATES];
-    bool up[CANDIDATES][CANDIDATES] = {0}, down[CANDIDATES][CANDIDATES] = {0}, any = true;
-    size_t rows = 0;
     struct tsm_arena arena = {0};
     struct tsm_csv_scan s;
-    tsm_csv_scan_begin(&s, g->t, text, &arena);
-    for (enum tsm_csv_step step; any && (step = tsm_csv_scan_next(&s)) && step != TSM_CSV_HEADER;) {
+    bool rises = true, falls = true, any = false;
+    int64_t last = 0;
+    tsm_csv_scan_begin(&s, t, rows, &arena);
+    for (enum tsm_csv_step step;
+         (rises || falls) && (step = tsm_csv_scan_next(&s)) && step != TSM_CSV_HEADER;) {
         if (step != TSM_CSV_ROW)
             continue;
-        memcpy(last, now, sizeof last);
-        for (size_t i = 0; i < n; i++)
-            now[i] = cents_of(s.cells[g->fields[i].column]);
-        any = false;
-        for (size_t a = 0; a < n; a++)
-            for (size_t b = 0; b < n; b++) {
-                down[a][b] = now[a] && (!rows || (down[a][b] && now[b] == last[b] + now[a]));
-                up[a][b] = now[a] && (!rows || (up[a][b] && last[b] == now[b] + last[a]));
-                any |= a != b && (down[a][b] || up[a][b]) && g->fields[a].distinct > 1;
-            }
-        rows++;
+        rises &= !any || s.time > last;
+        falls &= !any || s.time < last;
+        last = s.time;
+        any = true;
     }
     tsm_csv_scan_end(&s);
     tsm_arena_release(&arena);
-    return any && rows > 3;
+    return rises || falls;
 }
 
 static const struct group *join_group(struct grid *g, uint64_t key, size_t row)
@@ -278,28 +233,25 @@ static void classify(struct grid *g, struct field *f)
 {
     const struct tsm_csv_column *c = &g->t->columns[f->column];
     const size_t *n = f->contents;
-    size_t amounts = n[TSM_CSV_WHOLE] + n[TSM_CSV_FRACTIONS];
-    size_t words = n[TSM_CSV_LABELS] + n[TSM_CSV_TIMES];
+    size_t amounts = n[WHOLE] + n[FRACTIONS];
+    size_t words = n[LABELS] + n[TIMES];
     if (amounts >= words)
-        f->content = n[TSM_CSV_FRACTIONS] ? TSM_CSV_FRACTIONS : TSM_CSV_WHOLE;
+        f->content = n[FRACTIONS] ? FRACTIONS : WHOLE;
     else
-        f->content = n[TSM_CSV_TIMES] > n[TSM_CSV_LABELS] ? TSM_CSV_TIMES : TSM_CSV_LABELS;
+        f->content = n[TIMES] > n[LABELS] ? TIMES : LABELS;
     f->numeric = c->type == TSM_NONE ? f->content && 2 * f->numbers >= amounts + words
                                      : tsm_type_is_number(c->type);
     f->unfit |= !tsm_csv_fits_key(c->name) || f->column == g->t->value_column ||
                 tsm_str_eq(c->name, TSM_STR("time")) || tsm_csv_is_word(c->name, "value");
     f->distinct = count_distinct(g, f);
-    f->measured = f->content == TSM_CSV_FRACTIONS ||
-                  (f->content == TSM_CSV_WHOLE &&
-                   (f->place + 1 == g->nfields || f->distinct > FEW_IDS));
 }
 
 /* The likeliest key first. Of numbers, keys stand to the left of values. */
 static int compare_fields(const void *a, const void *b)
 {
     const struct field *x = a, *y = b;
-    int rank_x = x->content == TSM_CSV_LABELS ? 0 : x->content == TSM_CSV_TIMES ? 1 : 2;
-    int rank_y = y->content == TSM_CSV_LABELS ? 0 : y->content == TSM_CSV_TIMES ? 1 : 2;
+    int rank_x = x->content == LABELS ? 0 : x->content == TIMES ? 1 : 2;
+    int rank_y = y->content == LABELS ? 0 : y->content == TIMES ? 1 : 2;
     if (rank_x != rank_y)
         return rank_x - rank_y;
     if (rank_x == 0 && x->distinct != y->distinct)
@@ -310,63 +262,40 @@ static int compare_fields(const void *a, const void *b)
 /* ---- clashes --------------------------------------------------------------------------------- */
 
 struct clashes {
-    size_t n;        /* without those that the zone explains; 0 if times only repeat now and then */
-    size_t replaced; /* the most that merge_row() has said of those in n */
-    size_t widest;   /* the most rows of one series and time */
-    const char *zone;
-    uint32_t line;
-    uint64_t shared;
+    size_t n;
+    size_t widest; /* the most rows of one series and time */
 };
 
-/* Adds the values of a row to those of its group. Returns how many replace another;
- * SIZE_MAX if one of them is not measured. */
-static size_t merge_row(struct grid *g, size_t row, const struct group *group, uint64_t *shared)
+/* Adds the values of a row to those that its group had. Returns true if one replaces another. */
+static bool merge_row(struct grid *g, size_t row, uint32_t *had, bool first)
 {
-    uint32_t *had = &g->values[group->first * g->nfields];
-    uint64_t common = 0;
-    size_t replaced = 0;
-    bool named = false, completes = false;
+    bool replaces = false;
     for (size_t i = 0; i < g->nfields; i++) {
         const struct field *f = &g->fields[i];
         uint32_t value = g->cells[row * g->nfields + f->place].value;
-        had[i] = group->n == 1 ? 0 : had[i];
+        had[i] = first ? 0 : had[i];
         if (!value || f->key || (f->numeric && value & 1))
             continue;
-        replaced += had[i] && had[i] != value;
-        named |= had[i] && had[i] != value && !f->measured;
-        completes |= !had[i];
-        common |= had[i] ? g->t->columns[f->column].bit : 0;
+        replaces |= had[i] && had[i] != value;
         had[i] = value;
     }
-    *shared |= completes ? common : 0;
-    return named ? SIZE_MAX : replaced;
+    return replaces;
 }
 
-/* time: the field that stands in for the time, or NULL. */
-static struct clashes count_clashes(struct grid *g, const struct field *time)
+/* It stops after more than `enough` clashes. */
+static struct clashes count_clashes(struct grid *g, size_t enough)
 {
     struct clashes c = {0};
     memset(g->groups, 0, g->slots * sizeof *g->groups);
-    for (size_t i = 0; i < g->nrows; i++) {
+    for (size_t i = 0; i < g->nrows && c.n <= enough; i++) {
         const struct row *r = &g->rows[i];
-        uint64_t at = time ? g->cells[i * g->nfields + time->place].text : r->time;
-        const struct group *group = join_group(g, tsm_csv_mix(r->series, at), i);
+        const struct group *group = join_group(g, tsm_csv_mix(r->series, r->time), i);
         c.widest = group->n > c.widest ? group->n : c.widest;
-        size_t replaced = merge_row(g, i, group, &c.shared);
-        if (!replaced)
-            continue;
-        c.line = c.line ? c.line : r->line;
-        bool zoned = r->zone && group->n == 2 && (!c.zone || c.zone == r->zone);
-        c.zone = zoned ? r->zone : c.zone;
-        if (zoned && g->zoned < g->nrows)
-            continue;
-        c.n++;
-        c.replaced = replaced > c.replaced ? replaced : c.replaced;
+        uint32_t *had = &g->values[group->first * g->nfields];
+        if (group->n == 2)
+            merge_row(g, group->first, had, true);
+        c.n += group->n > 1 && merge_row(g, i, had, false);
     }
-    if (c.replaced < SIZE_MAX && c.n <= g->nrows / TSM_CSV_RARE + (c.replaced == 1) &&
-        !tsm_csv_lacks_time(g->t) && !g->ledger)
-        c.n = 0;
-    c.line = c.n || c.zone ? c.line : 0;
     return c;
 }
 
@@ -392,13 +321,12 @@ static bool is_candidate(const struct grid *g, const struct field *f, const stru
     const struct tsm_csv_column *c = &g->t->columns[f->column];
     if (f->unfit || f->distinct < 2 || c->listed)
         return false;
-    if (f->content == TSM_CSV_LABELS)
-        return (search != FREE_LABELS || (!c->stored && c->type == TSM_NONE)) &&
+    if (f->content == LABELS)
+        return (search == ALL_COLUMNS || (!c->stored && c->type == TSM_NONE)) &&
                (is_modest(g, all, f->distinct) || (!f->numbers && f->distinct <= FEW_SERIES));
     /* Measured values differ, too. A key has few values, and is needed by many rows. */
     return search == ALL_COLUMNS && 10 * all->n >= g->nrows && f->distinct <= 2 * all->widest &&
-           (2 * f->distinct <= g->nrows ||
-            (f->content != TSM_CSV_FRACTIONS && f->distinct <= all->widest));
+           (2 * f->distinct <= g->nrows || (f->content != FRACTIONS && f->distinct <= all->widest));
 }
 
 /* True: the keys leave no clash. MAIN_LABELS keeps those that many rows need, in any case. */
@@ -411,68 +339,60 @@ static bool search_keys(struct grid *g, const struct clashes *all, enum search s
         set_key(g, f, n < CANDIDATES && n + 1 < g->nfields && is_candidate(g, f, all, search));
         n += f->key;
     }
-    const size_t least = count_clashes(g, NULL).n;
+    const size_t least = count_clashes(g, search == MAIN_LABELS ? SIZE_MAX : 0).n;
     if (least && search != MAIN_LABELS)
         return false;
     for (size_t i = g->nfields; i--;) {
         if (!g->fields[i].key)
             continue;
         set_key(g, &g->fields[i], false);
-        set_key(g, &g->fields[i], count_clashes(g, NULL).n > least + slack);
+        set_key(g, &g->fields[i], count_clashes(g, least + slack).n > least + slack);
     }
     size_t series = count_distinct(g, NULL);
     return search == FREE_LABELS || series <= FEW_SERIES || is_modest(g, all, series);
 }
 
-/* Returns the column of times with which the fewest rows are replaced, if fewer than `least`. */
-static size_t other_time(struct grid *g, size_t least)
+static void choose_keys(struct grid *g, struct tsm_csv_table *t)
 {
-    size_t found = TSM_CSV_NO_COLUMN;
-    for (size_t i = 0; i < g->nfields && i < CANDIDATES && least; i++) {
-        struct field *f = &g->fields[i];
-        if (f->content != TSM_CSV_TIMES || f->key || f->contents[TSM_CSV_TIMES] != g->nrows ||
-            !f->dated)
-            continue;
-        const struct clashes left = count_clashes(g, f);
-        const size_t replaced = left.replaced ? left.n : 0;
-        found = replaced < least ? f->column : found;
-        least = replaced < least ? replaced : least;
-    }
-    return found;
-}
-
-static void classify_keys(struct grid *g, struct tsm_csv_keys *keys)
-{
-    const struct clashes all = count_clashes(g, NULL);
-    keys->line = all.line;
-    keys->shared = all.shared;
-    if (!all.line)
+    const struct clashes all = count_clashes(g, SIZE_MAX);
+    if (!all.n)
         return;
-    keys->time = all.n ? other_time(g, 1 + all.n / 2) : TSM_CSV_NO_COLUMN;
-    keys->verdict = search_keys(g, &all, FREE_LABELS)   ? TSM_CSV_SURE
-                    : search_keys(g, &all, ALL_COLUMNS) ? TSM_CSV_PROPOSED
-                                                        : TSM_CSV_TOO_FEW;
-    if (keys->verdict == TSM_CSV_TOO_FEW)
-        search_keys(g, &all, MAIN_LABELS);
-    const struct clashes left = count_clashes(g, NULL);
-    keys->shared = left.shared;
-    keys->line = left.line ? left.line : all.line;
-    if (left.zone && (!left.n || g->zoned == g->nrows)) {
-        keys->zone = left.zone;
-        keys->verdict = TSM_CSV_TOO_FEW;
+    const bool sure = search_keys(g, &all, FREE_LABELS);
+    const bool others = !sure && search_keys(g, &all, ALL_COLUMNS);
+    for (size_t i = 0; i < g->nfields && others; i++)
+        t->columns[g->fields[i].column].proposed = g->fields[i].key;
+    if (!sure && !search_keys(g, &all, MAIN_LABELS))
+        return;
+    for (size_t i = 0; i < g->nfields; i++) {
+        struct tsm_csv_column *c = &t->columns[g->fields[i].column];
+        c->promoted = g->fields[i].key;
+        c->proposed &= !c->promoted;
+        c->role = c->promoted ? TSM_CSV_TAG : c->role;
     }
-    for (size_t i = 0; i < g->nfields; i++)
-        keys->columns[g->fields[i].column] = g->fields[i].key;
 }
 
-void tsm_csv_find_keys(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
-                       struct tsm_csv_keys *keys)
+/* A query of aggregates sees only the roles of its own columns. */
+static bool may_matter(const struct tsm_csv_needs *needs, const struct tsm_csv_table *t)
 {
+    bool matters = !needs || !needs->defers || needs->all || needs->all_tags;
+    for (size_t i = 0; i < t->ncolumns && !matters; i++) {
+        const unsigned uses = tsm_csv_uses(needs, t->columns[i].name);
+        matters = uses && !(uses & TSM_CSV_COMPUTES) && t->columns[i].role == TSM_CSV_FIELD;
+    }
+    return matters;
+}
+
+void tsm_csv_find_tags(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows)
+{
+    if (!may_matter(csv->opt->needs, t) || is_in_order(t, rows))
+        return;
     struct grid g = {.t = t, .fields = tsm_calloc(t->ncolumns, sizeof *g.fields)};
-    *keys = (struct tsm_csv_keys){.columns = tsm_arena_calloc(&t->arena, t->ncolumns),
-                                  .time = TSM_CSV_NO_COLUMN};
     for (size_t i = 0; i < t->ncolumns; i++) {
-        g.fields[g.nfields] = (struct field){.column = i, .place = g.nfields};
+        const unsigned uses = tsm_csv_uses(csv->opt->needs, t->columns[i].name);
+        g.fields[g.nfields] = (struct field){.column = i,
+                                             .place = g.nfields,
+                                             .unfit = uses & TSM_CSV_COMPUTES,
+                                             .id = names_id(t->columns[i].name)};
         g.nfields += t->columns[i].role == TSM_CSV_FIELD;
     }
     read_rows(&g, csv, rows);
@@ -482,9 +402,7 @@ void tsm_csv_find_keys(const struct tsm_csv *csv, struct tsm_csv_table *t, struc
     for (size_t i = 0; i < g.nfields; i++)
         classify(&g, &g.fields[i]);
     tsm_sort(g.fields, g.nfields, sizeof *g.fields, compare_fields);
-    keys->lines = g.nrows ? g.rows[g.nrows - 1].line : 0;
-    g.ledger = is_ledger(&g, rows);
-    classify_keys(&g, keys);
+    choose_keys(&g, t);
     tsm_free(g.values);
     tsm_free(g.groups);
     tsm_free(g.cells);

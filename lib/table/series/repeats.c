@@ -1,193 +1,93 @@
-/* table/series/repeats.c: two tables with open addressing; their sizes are powers of two. */
+/* table/series/repeats.c: the table has open addressing. A slot holds the low bits of a key, and
+ * below them 1 more than the offset of its record. */
 #include "table/series/repeats.h"
 
-#include "base/alloc.h"
 #include "base/banned.h"
 
-enum { FIRST_SLOTS = 256, PROBES = 8 };
+enum { FIRST_SLOTS = 256, OFFSET_BITS = 44 };
 
-static uint64_t mix(uint64_t series, int64_t time)
+void tsm_csv_repeats_init(struct tsm_csv_repeats *r, size_t memory)
 {
-    uint64_t row = tsm_csv_mix(series, (uint64_t)time);
-    row = (row ^ row >> 32) * UINT64_C(0xd6e8feb86659fd93);
-    return (row ^ row >> 32) | UINT64_C(1) << 63;
+    /* The list is mostly read in order. The table is not, so its pages are small. */
+    *r = (struct tsm_csv_repeats){.list = {.memory = memory / 4, .page_size = 16 << 10},
+                                  .table = {.memory = memory, .page_size = 1 << 10}};
 }
 
-/* A table needs its old and its new slots while it grows. */
-static bool may_double(size_t slots, size_t size, size_t memory)
+void tsm_csv_repeats_put(struct tsm_csv_repeats *r, uint64_t at, const struct tsm_csv_seen *record)
 {
-    return slots < FIRST_SLOTS || 3 * slots * size <= memory;
+    tsm_paged_write(&r->list, at, record, record->size);
 }
 
-static struct tsm_csv_span *span_of(const struct tsm_csv_repeats *r, uint64_t series)
+void tsm_csv_repeats_add(struct tsm_csv_repeats *r, const struct tsm_csv_seen *record)
 {
-    size_t mask = r->span_slots - 1, at = series >> 1 & mask;
-    while (r->spans[at].series && r->spans[at].series != series)
-        at = (at + 1) & mask;
-    return &r->spans[at];
+    tsm_csv_repeats_put(r, r->size, record);
+    r->size += record->size;
+    r->n++;
 }
 
-static bool make_room_for_series(struct tsm_csv_repeats *r)
+static bool has_failed(const struct tsm_csv_repeats *r)
 {
-    struct tsm_csv_span *old = r->spans;
-    size_t n = r->span_slots;
-    if (2 * r->nspans < n)
-        return true;
-    if (!may_double(n, sizeof *old, r->memory / 2))
-        return false;
-    r->span_slots = n ? 2 * n : FIRST_SLOTS;
-    r->spans = tsm_calloc(r->span_slots, sizeof *r->spans);
-    for (size_t i = 0; i < n; i++)
-        if (old[i].series)
-            *span_of(r, old[i].series) = old[i];
-    tsm_free(old);
-    return true;
+    return r->list.error || r->table.error;
 }
 
-/* NULL: there is no room for a further series. */
-static struct tsm_csv_span *add_span(struct tsm_csv_repeats *r, uint64_t series)
+/* Reads the key's next slot, and sets *at to its offset in the table. 0: it is free. */
+static uint64_t probe(struct tsm_csv_repeats *r, struct tsm_csv_search *s, uint64_t *at)
 {
-    if (!make_room_for_series(r))
-        return NULL;
-    struct tsm_csv_span *s = span_of(r, series);
-    *s = (struct tsm_csv_span){.series = series, .first = INT64_MAX, .last = INT64_MIN};
-    r->nspans++;
-    return s;
+    uint64_t slot;
+    *at = (((s->key >> 24) + s->probes++) & (r->nslots - 1)) * sizeof slot;
+    tsm_paged_read(&r->table, *at, &slot, sizeof slot);
+    return slot;
 }
 
-static void append(struct tsm_csv_span *s, int64_t time)
+static void complete_table(struct tsm_csv_repeats *r)
 {
-    s->from = s->last;
-    s->to = s->last = time;
-    s->rising = false;
-}
-
-/* Whether the time is outside those of the series so far. */
-static bool extends_span(struct tsm_csv_span *s, int64_t time)
-{
-    if (s->first > s->last) {
-        s->first = s->last = time;
-    } else if (time > s->last) {
-        append(s, time);
-    } else if (time < s->first) {
-        s->to = s->first;
-        s->from = s->first = time;
-        s->rising = true;
-    } else if (time > s->from && time < s->to) { /* it is filled from the end that it began at */
-        *(s->rising ? &s->from : &s->to) = time;
-    } else {
-        return false;
+    if (4 * r->n >= 3 * r->nslots) {
+        tsm_paged_clear(&r->table);
+        r->indexed = 0;
+        for (r->nslots = FIRST_SLOTS; 4 * r->n >= 3 * r->nslots;)
+            r->nslots *= 2;
     }
-    return true;
-}
-
-/* The next place in the list. A full one keeps its first half, and the second half is a ring. */
-static struct tsm_csv_seen *next_listed(struct tsm_csv_repeats *r)
-{
-    return &r->rows[(r->nrows++ & (r->row_slots - 1)) | (r->forgot ? r->row_slots / 2 : 0)];
-}
-
-static void list_row(struct tsm_csv_repeats *r, struct tsm_csv_seen seen)
-{
-    if (r->nrows == r->row_slots && may_double(2 * r->row_slots, sizeof seen, r->memory)) {
-        r->row_slots = r->row_slots ? 2 * r->row_slots : FIRST_SLOTS;
-        r->rows = tsm_realloc(r->rows, r->row_slots * sizeof seen);
+    for (struct tsm_csv_seen head; r->indexed < r->size && !has_failed(r);
+         r->indexed += head.size) {
+        tsm_paged_read(&r->list, r->indexed, &head, sizeof head);
+        struct tsm_csv_search s = {.key = head.key};
+        uint64_t at, slot = head.key << OFFSET_BITS | (r->indexed + 1);
+        while (probe(r, &s, &at))
+            ;
+        tsm_paged_write(&r->table, at, &slot, sizeof slot);
     }
-    r->forgot |= r->nrows >= r->row_slots;
-    *next_listed(r) = seen;
 }
 
-/* The slot of a row; that of a new one has no fields. A full table gives up the highest hash, so
- * that rows of every age stay. */
-static struct tsm_csv_seen *slot_of(struct tsm_csv_repeats *r, uint64_t row)
+void *tsm_csv_repeats_next(struct tsm_csv_repeats *r, struct tsm_csv_search *s, struct tsm_buf *to)
 {
-    size_t mask = r->row_slots - 1;
-    struct tsm_csv_seen *highest = &r->rows[row & mask];
-    for (size_t i = 0; i < PROBES || 2 * r->nrows <= r->row_slots; i++) {
-        struct tsm_csv_seen *s = &r->rows[(row + i) & mask];
-        if (!s->row || s->row == row) {
-            r->nrows += !s->row;
-            s->row = row;
-            return s;
-        }
-        highest = s->row > highest->row ? s : highest;
+    struct tsm_csv_seen head;
+    complete_table(r);
+    for (uint64_t at, slot; (slot = probe(r, s, &at)) && !has_failed(r);) {
+        s->at = (slot ^ s->key << OFFSET_BITS) - 1;
+        if (s->at >> OFFSET_BITS)
+            continue;
+        tsm_paged_read(&r->list, s->at, &head, sizeof head);
+        if (head.key != s->key)
+            continue;
+        tsm_buf_reset(to);
+        tsm_paged_read(&r->list, s->at, tsm_buf_room(to, head.size), head.size);
+        return has_failed(r) ? NULL : to->data;
     }
-    r->forgot = true;
-    *highest = (struct tsm_csv_seen){.row = row};
-    return highest;
+    return NULL;
 }
 
-/* The first n of the old slots are in use, or free. */
-static void rehash(struct tsm_csv_repeats *r, size_t n)
+int tsm_csv_repeats_check(const struct tsm_csv_repeats *r, struct tsm_err *err)
 {
-    struct tsm_csv_seen *old = r->rows;
-    r->row_slots = r->row_slots ? 2 * r->row_slots : FIRST_SLOTS;
-    r->rows = tsm_calloc(r->row_slots, sizeof *r->rows);
-    r->nrows = 0;
-    r->hashed = true;
-    for (size_t i = 0; i < n; i++)
-        if (old[i].row)
-            *slot_of(r, old[i].row) = old[i];
-    tsm_free(old);
+    if (!has_failed(r))
+        return TSM_OK;
+    tsm_err_sys(err, r->list.error ? r->list.error : r->table.error,
+                "the rows that were read need a " TSM_TEMP_FILE);
+    return TSM_EIO; /* Waiting for room in the data directory would not help. */
 }
 
-__attribute__((noinline)) static enum tsm_csv_repeat note_any_row(struct tsm_csv_repeats *r,
-                                                                  uint64_t series, int64_t time,
-                                                                  uint64_t fields, uint32_t values,
-                                                                  struct tsm_csv_seen *before)
+void tsm_csv_repeats_clear(struct tsm_csv_repeats *r)
 {
-    const struct tsm_csv_seen seen = {mix(series, time), fields, r->counting ? 0 : values};
-    struct tsm_csv_span *span = r->nspans ? span_of(r, series | 1) : NULL;
-    span = span && span->series ? span : add_span(r, series | 1);
-    const bool outside = span && extends_span(span, time);
-    if (outside && !r->hashed) {
-        list_row(r, seen);
-        return TSM_CSV_NEW;
-    }
-    if (!r->hashed)
-        rehash(r, r->nrows < r->row_slots ? r->nrows : r->row_slots);
-    if (2 * r->nrows >= r->row_slots && may_double(r->row_slots, sizeof seen, r->memory))
-        rehash(r, r->row_slots);
-    struct tsm_csv_seen *slot = slot_of(r, seen.row);
-    *before = span && span->latest.row == seen.row ? span->latest : *slot;
-    const bool repeat = before->fields & fields;
-    slot->fields = before->fields | fields;
-    slot->values = r->counting ? before->values + repeat : values;
-    if (span)
-        span->latest = *slot;
-    if (repeat)
-        return TSM_CSV_REPEAT;
-    return outside || before->fields || !r->forgot ? TSM_CSV_NEW : TSM_CSV_UNCHECKED;
-}
-
-/* Most rows continue a known series, and need no call. */
-enum tsm_csv_repeat tsm_csv_note_row(struct tsm_csv_repeats *r, uint64_t series, int64_t time,
-                                     uint64_t fields, uint32_t values, struct tsm_csv_seen *before)
-{
-    struct tsm_csv_span *span = r->hashed || r->nrows == r->row_slots ? NULL
-                                                                      : span_of(r, series | 1);
-    if (!span || !span->series || time <= span->last)
-        return note_any_row(r, series, time, fields, values, before);
-    append(span, time);
-    *next_listed(r) = (struct tsm_csv_seen){mix(series, time), fields, r->counting ? 0 : values};
-    return TSM_CSV_NEW;
-}
-
-void tsm_csv_retract_row(struct tsm_csv_repeats *r, uint64_t series, int64_t time)
-{
-    struct tsm_csv_seen before;
-    note_any_row(r, series, time, 0, 0, &before); /* This turns the list into a hash table. */
-    struct tsm_csv_seen *slot = slot_of(r, mix(series, time));
-    if (slot->values)
-        slot->values--;
-    else
-        slot->fields = 0;
-    span_of(r, series | 1)->latest = *slot;
-}
-
-void tsm_csv_repeats_release(struct tsm_csv_repeats *r)
-{
-    tsm_free(r->spans);
-    tsm_free(r->rows);
-    *r = (struct tsm_csv_repeats){.memory = r->memory, .counting = r->counting};
+    tsm_paged_clear(&r->list);
+    tsm_paged_clear(&r->table);
+    *r = (struct tsm_csv_repeats){.list = r->list, .table = r->table};
 }

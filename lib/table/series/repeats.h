@@ -1,43 +1,34 @@
 /*
- * table/series/repeats.h: finds rows that replace values of an earlier row: they have the same
- * series and time, and a field in common.
+ * table/series/repeats.h: remembers records under keys of 64 bits, however many they are. A key may
+ * have several records.
  *
- * A row that is later or earlier than all others of its series repeats none, nor does one in the
- * gap that such a row has left. As long as all are so, rows are only listed. The first other one
- * turns the list into a hash table. When the memory is used up, rows are forgotten. Some from the
- * beginning stay, where the second series of a sorted file begins, and so do the latest rows.
+ * Records are appended to a list, and a hash table of their places is made only when one is looked
+ * for. So a file whose rows are in order needs no table. What outgrows the memory goes to temporary
+ * files.
  */
 #ifndef TSM_TABLE_SERIES_REPEATS_H
 #define TSM_TABLE_SERIES_REPEATS_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "base/buf.h"
+#include "base/err.h"
+#include "sys/paged.h"
 
-/* What the rows of one series and time have had. */
-struct __attribute__((packed, aligned(4))) tsm_csv_seen {
-    uint64_t row;    /* a hash of series and time; 0: free */
-    uint64_t fields; /* a bit for each */
-    uint32_t values; /* a hash of those of the last row; if counting, the number of repeats */
+struct tsm_csv_repeats {
+    struct tsm_paged list, table;
+    uint64_t size, n;         /* of the list, in bytes and in records */
+    uint64_t indexed, nslots; /* the table has the records before this offset */
 };
 
-/* Zeroed and with `memory` it is ready. */
-struct tsm_csv_repeats {
-    size_t memory;
-    bool counting;
-    bool forgot;
+/* Every record begins with this. */
+struct __attribute__((packed)) tsm_csv_seen {
+    uint64_t key;
+    uint32_t size; /* in bytes, with this head */
+};
 
-    struct tsm_csv_span {
-        uint64_t series; /* 0: free */
-        int64_t first, last;
-        int64_t from, to;           /* no row is between these */
-        struct tsm_csv_seen latest; /* once the rows are hashed */
-        bool rising;
-    } * spans;
-    size_t nspans, span_slots;
-    struct tsm_csv_seen *rows;
-    size_t nrows, row_slots;
-    bool hashed;
+/* A search for the records of a key. The caller zeroes it and sets the key. */
+struct tsm_csv_search {
+    uint64_t key, probes;
+    uint64_t at; /* the offset of the record that was found */
 };
 
 static inline uint64_t tsm_csv_mix(uint64_t a, uint64_t b)
@@ -46,17 +37,16 @@ static inline uint64_t tsm_csv_mix(uint64_t a, uint64_t b)
     return ((uint64_t)product ^ (uint64_t)(product >> 64)) + a;
 }
 
-enum tsm_csv_repeat {
-    TSM_CSV_NEW,
-    TSM_CSV_REPEAT,
-    TSM_CSV_UNCHECKED, /* it may repeat a row that is forgotten */
-};
-
-/* series: its hash. Of a repeat, *before is what the earlier rows have had. */
-enum tsm_csv_repeat tsm_csv_note_row(struct tsm_csv_repeats *r, uint64_t series, int64_t time,
-                                     uint64_t fields, uint32_t values, struct tsm_csv_seen *before);
-/* Undoes the call that noted a new row or, if counting, a repeat. */
-void tsm_csv_retract_row(struct tsm_csv_repeats *r, uint64_t series, int64_t time);
-void tsm_csv_repeats_release(struct tsm_csv_repeats *r);
+void tsm_csv_repeats_init(struct tsm_csv_repeats *r, size_t memory);
+void tsm_csv_repeats_add(struct tsm_csv_repeats *r, const struct tsm_csv_seen *record);
+/* Copies the key's next record into the buffer, and returns it. NULL: there is no other. Nothing
+ * may be added during a search. */
+void *tsm_csv_repeats_next(struct tsm_csv_repeats *r, struct tsm_csv_search *s, struct tsm_buf *to);
+/* Overwrites the record at an offset by one of the same key and size. */
+void tsm_csv_repeats_put(struct tsm_csv_repeats *r, uint64_t at, const struct tsm_csv_seen *record);
+/* Fails if a temporary file has failed, so that searches may have missed records. */
+int tsm_csv_repeats_check(const struct tsm_csv_repeats *r, struct tsm_err *err);
+/* Forgets all records, and frees their memory. */
+void tsm_csv_repeats_clear(struct tsm_csv_repeats *r);
 
 #endif

@@ -29,22 +29,9 @@ void tsm_csv_hour_release(struct tsm_csv_hour *h)
     *h = (struct tsm_csv_hour){0};
 }
 
-void tsm_csv_settle_local_time(struct tsm_csv *csv, struct tsm_point *p, int64_t later,
-                               uint64_t line)
+void tsm_csv_settle_local_time(struct tsm_csv *csv, struct tsm_point *p, int64_t later)
 {
-    if (later == TSM_CSV_SKIPPED && !csv->told_of_skipped) {
-        tsm_csv_tell(csv, TSM_CSV_LOSS, line,
-                     "this local time does not exist, as clocks are put forward: such rows are "
-                     "stored beside that hour; is --time-zone right?");
-        csv->told_of_skipped = true;
-    }
     csv->in_hour = later > 0;
-    if (csv->in_hour) {
-        if (!csv->told_of_hour)
-            tsm_csv_tell(csv, TSM_CSV_LOSS, line,
-                         "this local time happens twice, as clocks are put back: the rows of a "
-                         "series are taken to be in order of time");
-        csv->told_of_hour = true;
+    if (csv->in_hour)
         tsm_csv_hour_settle(&csv->hour, p, later);
-    }
 }

@@ -182,10 +182,10 @@ static void take_named_date(struct cursor *c, int first, int digits, struct tsm_
     if (!month || (!digits && (!take_digits(c, 2, &day) || !take_gap(c))))
         return;
     int n = take_digits(c, 4, &last);
-    m->plain = true;
-    if (digits == 4)
-        try_order(m, TSM_CSV_YMD, first, 4, month, last);
-    else
+    m->plain = digits == 0 || digits == 4 || n == 4; /* 24-Mar-05 may have the year first */
+    if (digits == 4 || !m->plain)
+        try_order(m, TSM_CSV_YMD, first, digits, month, last);
+    if (digits != 4)
         try_order(m, TSM_CSV_DMY, last, n, month, day);
 }
 
@@ -431,7 +431,9 @@ static bool take_own(struct cursor *c, const char **format, struct formatted *f,
     case 'v':
         take_date(c, m);
         f->dated = true;
-        return m->orders;
+        /* A date must match as a whole: in "Mar 14 08:00:01" the 08 is no year. */
+        return m->orders && !(**format == ' ' && at_digit(c)) &&
+               !(m->short_year && c->p < c->end && *c->p == ':' && c->p[-3] == ' ');
     case '*':
         c->p = c->end;
         return true;
@@ -652,12 +654,14 @@ static bool find_zone(const struct tsm_csv_time *how, struct tsm_str name,
 static bool put_together(const struct tsm_csv_time *how, const struct tsm_csv_moment *m,
                          __int128 *t, int64_t *later, const char **cause)
 {
-    unsigned order = how->order ? how->order : m->dotted ? TSM_CSV_DMY : TSM_CSV_ANY_ORDER;
+    unsigned order = how->order                    ? how->order
+                     : m->dotted && !m->short_year ? TSM_CSV_DMY
+                                                   : TSM_CSV_ANY_ORDER;
     unsigned orders = m->plain ? m->orders : m->orders & order;
     int64_t days = 0;
     if (!day_of(m, orders, &days)) {
         if (orders)
-            *cause = "say with --date-order whether the day or the month is first: ";
+            *cause = "say with --date-order whether the day, month or year is first: ";
         return false;
     }
     struct tsm_csv_zone zone = how->zone;
@@ -669,9 +673,13 @@ static bool put_together(const struct tsm_csv_time *how, const struct tsm_csv_mo
     if (!m->has_offset && zone.rules) {
         int64_t local = seconds, start, end;
         seconds = tsm_zone_to_utc(zone.rules, local);
-        *later = seconds + tsm_zone_lookup(zone.rules, seconds, &start, &end) != local
-                     ? TSM_CSV_SKIPPED
-                     : tsm_zone_twice(zone.rules, &seconds) * TSM_SEC;
+        const int64_t shown = seconds + tsm_zone_lookup(zone.rules, seconds, &start, &end);
+        if (shown == local)
+            *later = tsm_zone_twice(zone.rules, &seconds) * TSM_SEC;
+        else if (m->clocked)
+            *later = TSM_CSV_SKIPPED;
+        else /* A day that lacks its midnight begins with the change. */
+            seconds = shown < local ? end : start;
     }
     *t = (__int128)seconds * TSM_SEC + m->nanos;
     return true;
@@ -699,7 +707,8 @@ bool tsm_csv_time(const struct tsm_csv_time *how, struct tsm_str s, int64_t *t, 
     if (wide < TSM_TIME_MIN || wide + (*later > 0 ? *later : 0) > TSM_TIME_MAX)
         return false;
     *t = (int64_t)wide;
-    return true;
+    *cause = "clocks skip this local time; load such rows with another --time-zone: ";
+    return *later != TSM_CSV_SKIPPED;
 }
 
 bool tsm_csv_time_in(const struct tsm_csv_time *how, struct tsm_str text, struct tsm_str zone,

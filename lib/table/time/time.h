@@ -34,14 +34,14 @@ struct tsm_csv_time {
     struct tsm_csv_zones *zones; /* for times that name a region; may be NULL */
     int first_year; /* of the 100 that two digits mean, and of dates without one; 0: 1969, 1970 */
     int64_t unit;   /* nanoseconds per unit of a number */
-    unsigned order; /* 0: dots mean the day first; else a date must tell by itself */
+    unsigned order; /* 0: 5.3.2024 has the day first; other dates must tell by themselves */
 };
 
 /* On false *cause says why, and is a constant.
  *
  * When clocks are put back, a local time happens twice: *t is the first one, and the second one
- * comes *later nanoseconds after it. When they are put forward, some never happen: *t is next
- * to them, and *later is TSM_CSV_SKIPPED. Else *later is 0. */
+ * comes *later nanoseconds after it. When they are put forward, some never happen: the result
+ * is false then, *t is next to them, and *later is TSM_CSV_SKIPPED. Else *later is 0. */
 enum { TSM_CSV_SKIPPED = -1 };
 bool tsm_csv_time(const struct tsm_csv_time *how, struct tsm_str text, int64_t *t, int64_t *later,
                   const char **cause);

@@ -1,15 +1,19 @@
-/* table/time/time_column.c: which columns have the time of a row; leads the decisions about
- * them. */
+/*
+ * table/time/time_column.c: which columns have the time of a row; leads the decisions about them.
+ *
+ * The time is the only column of dates, the only one with a plain name, or the start of the only
+ * start and end. A day or a year never wins over a clock. In any other case the user is asked.
+ */
 #include "base/time.h"
-#include "table/series/series.h"
 #include "table/time/time_sample.h"
 #include "base/banned.h"
 
-#define STARTS "start starts started begin beginning from open debut von"
-#define ENDS "end ends ended ending stop to until till close fin bis"
+/* Columns that may be the time. */
+struct rivals {
+    size_t *at, n;
+};
 
-enum { CONVINCING = 8 };        /* the least merit of a column that is read without a format */
-enum { UNNAMED_INSTANTS = 23 }; /* the merit of dates with clocks, if the name says nothing */
+typedef bool quality(const struct tsm_csv_time_sample *s, size_t column);
 
 static int refuse(const struct tsm_csv_table *t, struct tsm_str time, struct tsm_err *err)
 {
@@ -49,77 +53,7 @@ static int take_given(struct tsm_csv_table *t, struct tsm_str time, struct tsm_e
     return TSM_OK;
 }
 
-/* ---- choosing a column ----------------------------------------------------------------------- */
-
-/* 0: the column does not resemble a time. */
-static int merit(const struct tsm_csv_table *t, size_t i, const struct tsm_csv_candidate *c)
-{
-    const struct tsm_csv_column *column = &t->columns[i];
-    int name = (int)tsm_csv_time_name(column->name);
-    bool usual = tsm_str_eq(column->name, TSM_STR("time")) || column->annotated == TSM_CSV_TIME;
-    bool numbers = tsm_csv_mostly(c, c->forms[TSM_CSV_TIME_NUMBER]);
-    if (t->maker == TSM_CSV_FLUX && tsm_str_eq(column->name, TSM_STR("_time")))
-        return 200;
-    if (usual && (!c->filled || c->formatted || c->forms[TSM_CSV_TIME_NUMBER] ||
-                  c->forms[TSM_CSV_DATE] || c->forms[TSM_CSV_INSTANT]))
-        return 100 + (column->annotated == TSM_CSV_TIME);
-    if (tsm_csv_mostly(c, c->formatted) && (name || !numbers))
-        return 50 + name;
-    if (tsm_csv_mostly(c, c->ranges))
-        return CONVINCING;
-    if (tsm_csv_mostly(c, c->forms[TSM_CSV_DATE] + c->forms[TSM_CSV_INSTANT]))
-        return 20 + 2 * name + (c->forms[TSM_CSV_INSTANT] ? 3 : 0);
-    if (numbers && tsm_csv_mostly(c, c->resembling) &&
-        (name || column->unnamed || tsm_csv_is_word(column->name, "t")))
-        return name == TSM_CSV_NAMES_TIME ? 26 : 10 + name;
-    if (name == TSM_CSV_NAMES_TIME && !tsm_csv_mostly(c, c->forms[TSM_CSV_CLOCK]))
-        return 2;
-    return name == TSM_CSV_NAMES_TIME || tsm_csv_mostly(c, c->forms[TSM_CSV_CLOCK]);
-}
-
-/* Beside a date, small numbers in "time" are its clock, or a duration. */
-static bool yields_to_date(const struct tsm_csv_time_sample *s, size_t column)
-{
-    const struct tsm_csv_table *t = s->t;
-    const struct tsm_csv_candidate *c = &s->all[column];
-    if (!c->forms[TSM_CSV_TIME_NUMBER] || c->longest > 6 || t->times.unit || c->formatted ||
-        t->maker || !tsm_str_eq(t->columns[column].name, TSM_STR("time")) ||
-        tsm_str_eq(t->columns[0].name, TSM_STR("name")))
-        return false;
-    for (size_t i = 0; i < t->ncolumns; i++)
-        if (s->all[i].resembling ? tsm_csv_time_name(t->columns[i].name) == TSM_CSV_NAMES_TIME
-                                 : i < column && tsm_csv_is_word(t->columns[i].name, "year"))
-            return true;
-    return false;
-}
-
-/* Of the same times in local time and in UTC, the second need no zone. */
-static void prefer_utc(struct tsm_csv_time_sample *s)
-{
-    struct tsm_csv_table *t = s->t;
-    const struct tsm_csv_candidate *local = &s->all[t->time];
-    struct tsm_csv_moment m;
-    if (t->times.zone.name || !tsm_csv_is_local(t->columns[t->time].name) ||
-        !tsm_csv_take_apart(&t->times, local->first, &m) || m.has_offset)
-        return;
-    for (size_t i = 0; i < t->ncolumns; i++) {
-        if (tsm_csv_has_word(t->columns[i].name, "utc gmt") &&
-            memcmp(s->all[i].forms, local->forms, sizeof local->forms) == 0 &&
-            (s->all[i].repeats == local->repeats || (s->csv->context.document && local->repeats)) &&
-            !tsm_csv_is_taken(s, i)) {
-            t->time = i;
-            return;
-        }
-    }
-}
-
-/* One date in all rows, which tells when the table was made. */
-static bool is_edition(const struct tsm_csv_time_sample *s, size_t column)
-{
-    return s->nrows > 1 && tsm_str_eq(s->all[column].first, s->all[column].last) &&
-           tsm_csv_has_word(s->t->columns[column].name,
-                            "update updated modified published release extracted exported");
-}
+/* ---- the columns that may be the time -------------------------------------------------------- */
 
 /* Returns true for 2.4.17 and 2024.3.1, but not for 02.04.17 or 2.4.2017. */
 static bool has_version_form(struct tsm_str text)
@@ -140,216 +74,331 @@ bool tsm_csv_is_version(struct tsm_str name, struct tsm_str value, bool varies)
            !(tsm_csv_time_name(name) || tsm_csv_has_word(name, "year month builddate buildtime"));
 }
 
-/* Returns the first column of times with one of the words in its name. */
-static size_t find_bound(const struct tsm_csv_time_sample *s, const char *words)
+static bool has_dates(const struct tsm_csv_time_sample *s, size_t column)
 {
+    const struct tsm_csv_candidate *c = &s->all[column];
+    return tsm_csv_mostly(c, c->forms[TSM_CSV_DATE] + c->forms[TSM_CSV_INSTANT]);
+}
+
+static bool has_numbers(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return tsm_csv_mostly(&s->all[column], s->all[column].forms[TSM_CSV_TIME_NUMBER]);
+}
+
+static bool has_clocks_only(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return tsm_csv_mostly(&s->all[column], s->all[column].forms[TSM_CSV_CLOCK]);
+}
+
+static bool is_plain(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return tsm_csv_has_only(s->t->columns[column].name, "time timestamp ts", "stamp");
+}
+
+/* As "Datum" or "DateTime (UTC)". */
+static bool is_named(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return tsm_csv_time_name(s->t->columns[column].name) == TSM_CSV_NAMES_TIME;
+}
+
+static bool is_formatted(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return tsm_csv_mostly(&s->all[column], s->all[column].formatted) &&
+           (tsm_csv_time_name(s->t->columns[column].name) || !has_numbers(s, column));
+}
+
+static bool is_free(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return !tsm_csv_is_taken(s, column);
+}
+
+/* A key that few JSON objects have is not the time of the others. */
+static bool is_frequent(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return !s->csv->json || s->all[column].filled > 1 + s->nrows / 10;
+}
+
+static bool has_clock(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return s->all[column].grain == TSM_CSV_CLOCKS;
+}
+
+static bool is_date(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return s->all[column].grain >= TSM_CSV_DAYS;
+}
+
+static bool is_no_year(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return s->all[column].grain > TSM_CSV_YEARS;
+}
+
+/* Beside years, 2030 under "time" is a clock. */
+static bool is_no_clock(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return is_date(s, column) || !is_plain(s, column);
+}
+
+static bool is_start(const struct tsm_csv_time_sample *s, size_t column)
+{
+    size_t ends = 0;
+    if (!tsm_csv_has_word(s->t->columns[column].name, TSM_CSV_STARTS))
+        return false;
     for (size_t i = 0; i < s->t->ncolumns; i++)
-        if (tsm_csv_has_word(s->t->columns[i].name, words) &&
-            tsm_csv_mostly(&s->all[i], s->all[i].resembling) &&
-            (s->nrows == 1 || !tsm_str_eq(s->all[i].first, s->all[i].last)))
+        ends += i != column && tsm_csv_has_word(s->t->columns[i].name, TSM_CSV_ENDS) &&
+                (s->all[i].grain || tsm_csv_is_unix_time(s, s->all[i].first));
+    return ends == 1;
+}
+
+/* Of the same times in local time and in UTC, the first count only if their zone is given. */
+static bool is_no_twin(const struct tsm_csv_time_sample *s, size_t column)
+{
+    const struct tsm_csv_table *t = s->t;
+    for (size_t i = 0; i < t->ncolumns; i++)
+        if (s->all[i].grain == s->all[column].grain &&
+            tsm_csv_is_local_twin(t->columns[t->times.zone.name ? i : column].name,
+                                  t->columns[t->times.zone.name ? column : i].name))
+            return false;
+    return true;
+}
+
+/* One date in all rows, which may tell when the table was made. */
+static bool is_edition(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return tsm_str_eq(s->all[column].first, s->all[column].last) &&
+           tsm_csv_has_word(s->t->columns[column].name,
+                            "update updated modified published release extracted exported");
+}
+
+/* What the cells have, if they need no format that is yet to be found. */
+static enum tsm_csv_grain usual_grain(const struct tsm_csv_time_sample *s, size_t column)
+{
+    const struct tsm_csv_candidate *c = &s->all[column];
+    const struct tsm_csv_column *head = &s->t->columns[column];
+    if (is_formatted(s, column) || has_dates(s, column))
+        return c->forms[TSM_CSV_INSTANT] ? TSM_CSV_CLOCKS : TSM_CSV_DAYS;
+    if (!has_numbers(s, column))
+        return TSM_CSV_NO_GRAIN;
+    if (is_named(s, column) &&
+        (tsm_csv_mostly(c, c->resembling) || (s->t->times.unit && is_plain(s, column))))
+        return TSM_CSV_CLOCKS;
+    return (tsm_csv_time_name(head->name) ||
+            tsm_csv_has_word(head->name, "start started begin ts") || head->unnamed ||
+            tsm_csv_is_word(head->name, "t")) &&
+                   (s->t->times.unit ? tsm_csv_mostly(c, c->resembling)
+                                     : tsm_csv_is_unix_time(s, c->first))
+               ? TSM_CSV_CLOCKS
+               : TSM_CSV_NO_GRAIN;
+}
+
+static void forget_versions(struct tsm_csv_time_sample *s)
+{
+    for (size_t i = 0; i < s->t->ncolumns; i++) {
+        struct tsm_csv_candidate *c = &s->all[i];
+        const struct tsm_str name = s->t->columns[i].name;
+        /* A CSV file often has the rows of one date, so only its names count. */
+        const bool varies = !s->csv->json || c->formatted || !tsm_str_eq(c->first, c->last);
+        const bool log = !s->csv->json && tsm_csv_mostly(c, c->forms[TSM_CSV_INSTANT]) &&
+                         tsm_csv_is_word(name, "build");
+        if (!log && tsm_csv_is_version(name, c->first, varies))
+            *c = (struct tsm_csv_candidate){0};
+    }
+}
+
+/* Keeps the columns that have the quality, and returns true, if there is any. */
+static bool narrow(const struct tsm_csv_time_sample *s, struct rivals *r, quality *has)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < r->n; i++)
+        if (has(s, r->at[i]))
+            r->at[n++] = r->at[i];
+    r->n = n ? n : r->n;
+    return n;
+}
+
+static struct rivals find_rivals(struct tsm_csv_time_sample *s)
+{
+    const struct tsm_csv_table *t = s->t;
+    struct rivals r = {tsm_arena_alloc(&s->arena, t->ncolumns * sizeof *r.at), 0};
+    enum tsm_csv_grain finest = TSM_CSV_NO_GRAIN;
+    forget_versions(s);
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        s->all[i].grain = usual_grain(s, i);
+        finest = s->all[i].grain > finest && !is_edition(s, i) ? s->all[i].grain : finest;
+    }
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        if (!t->times.format && (finest < TSM_CSV_CLOCKS || is_named(s, i))) {
+            const enum tsm_csv_grain grain = tsm_csv_grain_by_format(s, i);
+            if (grain && (!finest || is_named(s, i) || grain == TSM_CSV_CLOCKS))
+                s->all[i].grain = grain;
+        }
+        if (s->all[i].grain && place_of(t, t->columns[i].name) == i)
+            r.at[r.n++] = i;
+    }
+    narrow(s, &r, is_formatted);
+    narrow(s, &r, is_free);
+    narrow(s, &r, is_frequent);
+    narrow(s, &r, is_no_clock);
+    bool edition = false;
+    for (size_t i = 0; i < r.n; i++)
+        edition |= is_edition(s, r.at[i]);
+    if (!edition && !narrow(s, &r, is_date))
+        narrow(s, &r, is_no_year);
+    if (r.n == 2)
+        narrow(s, &r, is_no_twin);
+    return r;
+}
+
+/* ---- choosing one ---------------------------------------------------------------------------- */
+
+/* The column that annotations or the form of a database's answer name. */
+static size_t stated_column(const struct tsm_csv_time_sample *s)
+{
+    const struct tsm_csv_table *t = s->t;
+    const size_t time = place_of(t, t->maker ? TSM_STR("_time") : TSM_STR("time"));
+    if (time != TSM_CSV_NO_COLUMN &&
+        (t->maker || (tsm_csv_is_answer(t) && (s->all[time].forms[TSM_CSV_INSTANT] ||
+                                               tsm_str_eq(s->all[time].first, TSM_STR("0"))))))
+        return time;
+    for (size_t i = 0; i < t->ncolumns; i++)
+        if (t->columns[i].annotated == TSM_CSV_TIME)
             return i;
     return TSM_CSV_NO_COLUMN;
 }
 
-/* The row of an interval has the time of its start, as in the answer to a query. */
-static void prefer_start(struct tsm_csv_time_sample *s)
+static size_t winner(struct tsm_csv_time_sample *s, struct rivals all)
 {
-    struct tsm_csv_table *t = s->t;
-    const size_t start = find_bound(s, STARTS);
-    const size_t end = find_bound(s, ENDS);
-    if (start == TSM_CSV_NO_COLUMN || end == TSM_CSV_NO_COLUMN || start == end)
-        return;
-    if (s->csv->context.document && s->nrows > 1 &&
-        tsm_csv_time_name(t->columns[t->time].name) != TSM_CSV_NAMES_TIME)
-        t->time = start;
-    t->intervals = t->time == start;
+    static quality *const rules[] = {is_plain, is_named, is_start};
+    struct rivals r = {tsm_arena_alloc(&s->arena, all.n * sizeof *r.at), 0};
+    bool clocks = false;
+    for (size_t i = 0; i < all.n; i++)
+        clocks |= has_clock(s, all.at[i]);
+    for (size_t i = 0; i < sizeof rules / sizeof *rules && all.n > 1; i++) {
+        memcpy(r.at, all.at, (r.n = all.n) * sizeof *r.at);
+        if (!narrow(s, &r, rules[i]))
+            continue;
+        const bool clock = rules[i] == is_start ? has_clock(s, r.at[0]) : narrow(s, &r, has_clock);
+        if (r.n == 1 && (clock || !clocks || tsm_csv_try_time(s, r.at[0], false)))
+            return r.at[0];
+    }
+    return all.n == 1 ? all.at[0] : TSM_CSV_NO_COLUMN;
 }
 
-static void choose(struct tsm_csv_time_sample *s)
+static int likelihood(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return 4 * is_plain(s, column) + 2 * is_named(s, column) + has_clock(s, column) +
+           2 * tsm_csv_has_word(s->t->columns[column].name, TSM_CSV_STARTS) -
+           2 * is_edition(s, column);
+}
+
+/* Returns the likeliest. */
+static size_t ask_column(struct tsm_csv_time_sample *s, struct rivals r)
+{
+    for (size_t i = 0; i < r.n && i < TSM_CSV_READINGS; i++) {
+        size_t best = i;
+        for (size_t k = i; k < r.n; k++)
+            best = likelihood(s, r.at[k]) > likelihood(s, r.at[best]) ? k : best;
+        const size_t column = r.at[best];
+        memmove(r.at + i + 1, r.at + i, (best - i) * sizeof *r.at);
+        r.at[i] = column;
+        tsm_csv_try_time(s, column, true);
+    }
+    tsm_csv_question(&s->csv->questions, "both '%.*s' and '%.*s' may be the time",
+                     TSM_CSV_SHOWN(s->t->columns[r.at[0]].name),
+                     TSM_CSV_SHOWN(s->t->columns[r.at[1]].name));
+    return r.at[0];
+}
+
+/* Returns true if the user is asked. */
+static bool choose(struct tsm_csv_time_sample *s)
 {
     struct tsm_csv_table *t = s->t;
-    size_t found = TSM_CSV_NO_COLUMN;
+    const struct rivals r = find_rivals(s);
+    t->time = winner(s, r);
+    if (t->time != TSM_CSV_NO_COLUMN) {
+        t->intervals = is_start(s, t->time);
+        return false;
+    }
+    if (r.n) {
+        t->time = ask_column(s, r);
+        return true;
+    }
+    /* The next steps ask how to read a column that has only the name of a time, or only clocks. */
     int best = 0;
     for (size_t i = 0; i < t->ncolumns; i++) {
-        struct tsm_csv_candidate *c = &s->all[i];
-        /* A CSV file often has the rows of one date, so only its names count. */
-        const bool varies = !s->csv->json || c->formatted || !tsm_str_eq(c->first, c->last);
-        const bool log = !s->csv->json && tsm_csv_mostly(c, c->forms[TSM_CSV_INSTANT]) &&
-                         tsm_csv_is_word(t->columns[i].name, "build");
-        if (!log && !t->columns[i].annotated &&
-            tsm_csv_is_version(t->columns[i].name, c->first, varies))
-            *c = (struct tsm_csv_candidate){0};
-        int m = yields_to_date(s, i) ? 1 : merit(t, i, c);
-        /* As start_ts does, startTs outranks a date without a clock. Lines keep their key. */
-        if (s->csv->context.document && m == UNNAMED_INSTANTS &&
-            tsm_csv_has_only(t->columns[i].name, "start started begin event ts", "at"))
-            m += 2;
-        /* A key that few objects have yields to the time of the others. */
-        if (s->csv->json && s->nrows > 2 && c->filled <= 1 + s->nrows / 10)
-            m = m < CONVINCING ? 0 : CONVINCING + (m > 25);
-        found = m > best ? i : found;
-        best = m > best ? m : best;
-    }
-    if ((best >= CONVINCING && !is_edition(s, found)) || t->times.format ||
-        !tsm_csv_choose_by_format(s))
-        t->time = found;
-    if (best >= CONVINCING && s->csv->json && t->time == found)
-        prefer_start(s);
-    if (best >= CONVINCING)
-        prefer_utc(s);
-}
-
-/* Returns true if the text is a time of that date in some zone. */
-static bool is_on_day(struct tsm_csv_time how, struct tsm_str text, struct tsm_str date)
-{
-    struct tsm_csv_moment m;
-    int64_t time, later;
-    const char *cause;
-    bool any = false;
-    for (how.unit = TSM_SEC; how.unit && tsm_csv_take_apart(&how, date, &m); how.unit /= 1000)
-        for (unsigned i = 0; i < 3 && tsm_csv_time(&how, text, &time, &later, &cause); i++)
-            any |= m.orders >> i & 1 && time / TSM_HOUR >= 24 * m.days[i] - 14 &&
-                   time / TSM_HOUR < 24 * m.days[i] + 36;
-    return any;
-}
-
-/* Returns true if each row starts on its day. Sets *clash if only the start tells two apart. */
-static bool starts_on_days(struct tsm_csv_time_sample *s, size_t start, size_t day, bool *clash)
-{
-    const struct tsm_csv_table *t = s->t;
-    struct tsm_csv_repeats seen = {.memory = s->csv->context.memory};
-    struct tsm_csv_seen before;
-    struct tsm_csv_scan scan;
-    bool all = true;
-    tsm_csv_scan_begin(&scan, t, s->rows, &s->arena);
-    for (enum tsm_csv_step step;
-         all && (step = tsm_csv_scan_next(&scan)) && step != TSM_CSV_HEADER;) {
-        if (step != TSM_CSV_ROW)
-            continue;
-        const uint32_t value = (uint32_t)tsm_hash(scan.cells[start]);
-        uint64_t labels = 0;
-        for (size_t i = 0; i < t->ncolumns; i++) {
-            const struct tsm_str cell = tsm_csv_trim(scan.cells[i]);
-            if (cell.n && (i == day || tsm_csv_is_taken(s, i) ||
-                           tsm_csv_content(&t->columns[i], cell) == TSM_CSV_LABELS))
-                labels = tsm_csv_mix(labels + i, tsm_hash(cell));
+        const bool clocks = has_clocks_only(s, i);
+        const int merit = !is_named(s, i)    ? clocks && !s->csv->opt->needs
+                          : clocks           ? 1
+                          : s->all[i].filled ? 2 + is_plain(s, i)
+                                             : tsm_str_eq(t->columns[i].name, TSM_STR("time"));
+        if (merit > best && is_free(s, i) && (is_frequent(s, i) || s->nrows <= 2)) {
+            best = merit;
+            t->time = i;
         }
-        all = is_on_day(t->times, scan.cells[start], scan.cells[day]);
-        *clash |= tsm_csv_note_row(&seen, labels, 0, 1, value, &before) == TSM_CSV_REPEAT &&
-                  before.values != value;
     }
-    tsm_csv_scan_end(&scan);
-    tsm_csv_repeats_release(&seen);
-    return all;
+    return false;
 }
 
-/* A start such as startTs wins over its day. Outside documents the day is what earlier releases
- * took, so it stays unless rows would be lost. The choice of an earlier load stays, too. */
-static void prefer_finer(struct tsm_csv_time_sample *s)
+/* Rows get their time of arrival on a live pipe, and in a query, which stores nothing. */
+static bool needs_times(const struct tsm_csv *csv)
 {
-    const struct tsm_csv_options *opt = s->csv->opt;
-    struct tsm_csv_table *t = s->t;
-    size_t start = TSM_CSV_NO_COLUMN, day = TSM_CSV_NO_COLUMN;
-    bool clash = false;
-    for (size_t i = t->ncolumns; i--;) {
+    return !csv->context.live && !csv->opt->needs;
+}
+
+/* Numbers are offered if they look like times since 1970, or have the name of a time. A live pipe
+ * is asked about only if it has text that looks like dates. */
+static void ask_for_times(struct tsm_csv_time_sample *s)
+{
+    const struct tsm_csv_table *t = s->t;
+    struct tsm_csv_questions *q = &s->csv->questions;
+    const bool needed = needs_times(s->csv);
+    if (needed)
+        tsm_csv_offer_parts(s);
+    for (size_t i = 0; !tsm_csv_offers(q) && i < t->ncolumns; i++) {
         const struct tsm_csv_candidate *c = &s->all[i];
-        if (c->forms[TSM_CSV_DATE])
-            day = day == t->time ? day : i;
-        else if (c->resembling && start != t->time && !tsm_csv_is_taken(s, i) &&
-                 tsm_csv_has_only(t->columns[i].name, "start started begin event ts time timestamp",
-                                  "at in unix epoch utc gmt s seconds ms millis"))
-            start = i;
+        const struct tsm_str name = t->columns[i].name;
+        const bool numbers = has_numbers(s, i);
+        const bool named = tsm_csv_time_name(name) ||
+                           tsm_csv_has_word(name, "year yr elapsed millis") ||
+                           (i == 0 && tsm_csv_has_only(name, "t sec second", ""));
+        if (is_free(s, i) && (!numbers || (needed && (named || i == 0))))
+            tsm_csv_offer_formats(s, i);
+        if (needed && !tsm_csv_offers(q) && numbers && is_free(s, i) &&
+            (named || c->resembling == c->filled) && !tsm_str_eq(c->first, c->last))
+            tsm_csv_offer_numbers(s, i);
     }
-    if (start == TSM_CSV_NO_COLUMN || day == TSM_CSV_NO_COLUMN || t->nparts || t->times.format ||
-        (t->time != start && t->time != day) || tsm_csv_stored_as(s, start) ||
-        !starts_on_days(s, start, day, &clash))
+    if (!needed && !tsm_csv_offers(q))
         return;
-    clash &= s->csv->json ? t->guessed : !opt->fields.n && !opt->duplicates;
-    if (clash || s->csv->context.document || tsm_csv_stored_as(s, day))
-        t->time = start;
-    t->intervals |= t->time == start;
-}
-
-/* Returns true if the user may have meant this column instead of the chosen one. */
-static bool is_rival(struct tsm_csv_time_sample *s, size_t column)
-{
-    const struct tsm_csv_table *t = s->t;
-    const struct tsm_csv_candidate *c = &s->all[column], *chosen = &s->all[t->time];
-    const struct tsm_str name = t->columns[column].name, own = t->columns[t->time].name;
-    if (tsm_csv_is_time_part(t, column) || tsm_csv_is_local(name) ||
-        !tsm_csv_mostly(c, c->forms[TSM_CSV_DATE] + c->forms[TSM_CSV_INSTANT]) ||
-        (tsm_str_eq(c->first, chosen->first) && tsm_str_eq(c->last, chosen->last)) ||
-        tsm_csv_is_taken(s, column))
-        return false;
-    if (tsm_csv_time_name(own) == TSM_CSV_NAMES_TIME)
-        return !t->nparts && tsm_csv_mostly(chosen, chosen->forms[TSM_CSV_DATE]) &&
-               c->forms[TSM_CSV_INSTANT] && tsm_csv_has_word(name, STARTS);
-    /* The reader of JSON asks for --time itself. */
-    return !s->csv->json && (c->forms[TSM_CSV_INSTANT] || !chosen->forms[TSM_CSV_INSTANT]) &&
-           !(tsm_csv_has_word(own, STARTS) && tsm_csv_has_word(name, ENDS));
-}
-
-static void tell_of_rivals(struct tsm_csv_time_sample *s)
-{
-    const struct tsm_csv_table *t = s->t;
-    struct tsm_buf others = {0};
-    for (size_t i = 0; i < t->ncolumns && others.len < 300; i++) {
-        if (!is_rival(s, i))
-            continue;
-        tsm_buf_puts(&others, others.len ? " or" : "");
-        tsm_csv_add_option(&others, "time", t->columns[i].name);
-    }
-    if (others.len)
-        tsm_csv_tell(s->csv, TSM_CSV_HINT, 0, "the time is taken from '%.*s'; for another give%s",
-                     TSM_CSV_SHOWN(t->columns[t->time].name), tsm_buf_cstr(&others));
-    tsm_buf_release(&others);
-}
-
-/* For the message about a table without times. Numbers are proposed if they look like times since
- * 1970, or have the name of a time. */
-static const char *guess(struct tsm_csv_time_sample *s)
-{
-    const struct tsm_csv_table *t = s->t;
-    const char *options = tsm_csv_guess_parts(s);
-    for (size_t i = 0; !options && i < t->ncolumns; i++) {
-        const struct tsm_csv_candidate *c = &s->all[i];
-        struct tsm_str name = t->columns[i].name;
-        bool numbers = tsm_csv_mostly(c, c->forms[TSM_CSV_TIME_NUMBER]);
-        bool named = tsm_csv_time_name(name) || tsm_csv_has_word(name, "year yr elapsed millis") ||
-                     (i == 0 && tsm_csv_has_only(name, "t sec second", ""));
-        options = !numbers || named || i == 0 ? tsm_csv_guess_format(s, i) : NULL;
-        if (!options && numbers && (named || c->resembling == c->filled) &&
-            !tsm_str_eq(c->first, c->last))
-            options = tsm_arena_printf(&s->arena, "%s%s", tsm_csv_time_option(s, "time", name),
-                                       tsm_csv_guess_unit(s, i));
-    }
-    return options;
+    tsm_csv_offer_arrival(s);
+    tsm_csv_question(q, "no column has times of a known form; --time and --time-format name one");
 }
 
 /* ---- how it is written ----------------------------------------------------------------------- */
 
-/* With a named column and no idea of a format, each row is rejected by itself. */
-static int tell_of_unknown(struct tsm_csv_time_sample *s, struct tsm_str example, bool named,
-                           struct tsm_err *err)
+/* Without an idea of a format, a live pipe goes on if the column was named: its first row may be
+ * broken, and each row is rejected by itself. */
+static void ask_format(struct tsm_csv_time_sample *s, struct tsm_str example)
 {
-    const struct tsm_csv_table *t = s->t;
-    bool clock = tsm_csv_time_form(example, NULL) == TSM_CSV_CLOCK;
-    const char *options = clock ? tsm_csv_guess_parts(s) : NULL;
-    const bool dateless = clock && !options;
-    options = options ? options : tsm_csv_guess_format(s, t->time);
-    if (named && !options) {
-        tsm_csv_tell(s->csv, TSM_CSV_HINT, 0,
-                     "times as '%.*s' are not recognised: give --time-format",
-                     TSM_CSV_SHOWN(example));
-        return TSM_OK;
-    }
-    return tsm_err_set(
-        err, TSM_EUSAGE, "csv: the column '%.*s' has times as '%.*s', which %s, or give%s",
-        TSM_CSV_SHOWN(t->columns[t->time].name), TSM_CSV_SHOWN(example),
-        dateless ? "have no date, and would be in 1970: name two columns, as --time DATE,CLOCK"
-        : clock  ? "have no date: name two columns, as --time DATE,CLOCK"
-                 : "are not recognised: name another column by --time (now: there is none)",
-        options ? options : " --time-format");
+    struct tsm_csv_questions *q = &s->csv->questions;
+    const struct tsm_csv_column *c = &s->t->columns[s->t->time];
+    const bool clock = tsm_csv_time_form(example, NULL) == TSM_CSV_CLOCK;
+    if (clock)
+        tsm_csv_offer_parts(s);
+    if (!tsm_csv_offers(q))
+        tsm_csv_offer_formats(s, s->t->time);
+    if (!tsm_csv_offers(q) && s->csv->context.live &&
+        (s->csv->opt->time.n || c->annotated || tsm_str_eq(c->name, TSM_STR("time"))))
+        return;
+    const bool offered = tsm_csv_offers(q);
+    if (offered)
+        tsm_csv_offer_arrival(s);
+    tsm_csv_question(q, "the times in '%.*s', as '%.*s', %s%s", TSM_CSV_SHOWN(c->name),
+                     TSM_CSV_SHOWN(example),
+                     clock ? "have no date, which --time DATE,CLOCK takes from another column"
+                           : "are not recognised",
+                     offered ? ""
+                             : ": give --time-format FORMAT (see man tsm-ingest), or name another "
+                               "column by --time (now: there is none)");
 }
 
 /* Whether most steps between the first rows lead back in time. */
@@ -366,36 +415,34 @@ static bool is_descending(const struct tsm_csv_time *how, struct tsm_csv_texts t
     return balance < -1;
 }
 
-static int decide_writing(struct tsm_csv_time_sample *s, struct tsm_err *err)
+static void decide_writing(struct tsm_csv_time_sample *s)
 {
     struct tsm_csv_table *t = s->t;
-    const struct tsm_csv_column *c = &t->columns[t->time];
-    bool named = s->csv->opt->time.n || tsm_str_eq(c->name, TSM_STR("time")) ||
-                 c->annotated == TSM_CSV_TIME;
     struct tsm_csv_texts times = tsm_csv_texts_of(s, TSM_CSV_NO_COLUMN);
     size_t numbers = 0, dates = 0;
     t->arrivals = s->nrows && !times.n;
-    if (t->arrivals)
-        tsm_csv_tell(s->csv, TSM_CSV_LOSS, 0,
-                     "the column '%.*s' is empty: rows without a time get that of their arrival",
-                     TSM_CSV_SHOWN(c->name));
+    if (t->arrivals && needs_times(s->csv) && !s->csv->json) {
+        tsm_csv_offer_arrival(s);
+        tsm_csv_question(&s->csv->questions, "the column '%.*s' has no times",
+                         TSM_CSV_SHOWN(t->columns[t->time].name));
+    }
     for (size_t i = 0;
          i < times.n && !t->times.format && 2 * dates <= times.n && 2 * numbers <= times.n; i++) {
         enum tsm_csv_time_form form = tsm_csv_time_form(times.text[i], NULL);
         numbers += form == TSM_CSV_TIME_NUMBER;
         dates += form >= TSM_CSV_DATE;
     }
-    if (times.n && !t->times.format && !numbers && !dates)
-        return tell_of_unknown(s, times.text[0], named, err);
-    if (numbers > dates)
-        return tsm_csv_decide_unit(s, times, named, err);
-    int rc = tsm_csv_decide_dates(s, times, err);
-    if (rc == TSM_OK)
-        rc = tsm_csv_decide_zone(s, times, err);
-    t->dates_only = dates && !t->times.unit && !s->csv->opt->nanoseconds && !t->maker;
-    t->times.unit = t->times.unit ? t->times.unit : 1;
-    s->csv->hour.descending = is_descending(&t->times, times);
-    return rc;
+    t->takes_1970 = t->times.unit || t->times.format;
+    if (times.n && !t->times.format && !numbers && !dates) {
+        ask_format(s, times.text[0]);
+    } else if (numbers > dates) {
+        tsm_csv_decide_unit(s, times);
+    } else {
+        t->times.unit = t->times.unit ? t->times.unit : 1;
+        tsm_csv_decide_dates(s, times);
+        tsm_csv_decide_zone(s, times);
+        s->csv->hour.descending = is_descending(&t->times, times);
+    }
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */
@@ -424,7 +471,8 @@ static bool inherit(struct tsm_csv_table *t, const struct tsm_csv_table *before)
     t->times = before->times;
     if (t->times.format && t->times.format != given) /* it may be freed with the former table */
         t->times.format = tsm_arena_str(&t->arena, tsm_str_of(t->times.format)).p;
-    t->dates_only = before->dates_only;
+    t->takes_1970 = before->takes_1970;
+    t->takes_zero = before->takes_zero;
     return true;
 }
 
@@ -438,21 +486,28 @@ static int find(struct tsm_csv_time_sample *s, struct tsm_err *err)
                            TSM_CSV_SHOWN(opt->zone_column));
     int rc = opt->time.n ? take_given(t, opt->time, err) : TSM_OK;
     if (!opt->time.n)
-        choose(s);
-    if (!opt->time.n && t->time == TSM_CSV_NO_COLUMN && !s->csv->json) {
-        t->time_guess = tsm_arena_str(&t->arena, tsm_str_of(guess(s)));
-        tsm_csv_tell(s->csv, TSM_CSV_LOSS, 0,
-                     "no column resembles a time, so the rows get that of their arrival; name a "
-                     "column by --time, or say --time now");
-    }
+        t->time = stated_column(s);
+    const bool open = !opt->time.n && t->time == TSM_CSV_NO_COLUMN, asked = open && choose(s);
+    if (open && t->time == TSM_CSV_NO_COLUMN && !s->csv->json && !opt->needs && s->nrows)
+        ask_for_times(s);
     if (rc != TSM_OK || t->time == TSM_CSV_NO_COLUMN)
         return rc;
-    rc = tsm_csv_complete_time(s, err);
-    if (rc == TSM_OK && !opt->time.n && !t->maker && !t->columns[t->time].annotated) {
-        prefer_finer(s);
-        tell_of_rivals(s);
-    }
-    return rc == TSM_OK ? decide_writing(s, err) : rc;
+    rc = tsm_csv_complete_time(s, open && !asked, err);
+    if (rc == TSM_OK)
+        decide_writing(s);
+    return rc;
+}
+
+/* No tag or field can be named "time". The options may use either name. */
+static void rename_unused_time(struct tsm_csv_table *t)
+{
+    const size_t at = place_of(t, TSM_STR("time"));
+    if (at == TSM_CSV_NO_COLUMN || tsm_csv_is_time_part(t, at))
+        return;
+    struct tsm_str *name = &t->columns[at].name;
+    while (tsm_csv_column(t, *name))
+        *name = tsm_str_of(tsm_arena_printf(&t->arena, "%.*s_", (int)name->n, name->p));
+    tsm_map_put(&t->names, *name, tsm_hash(*name), (uint32_t)at);
 }
 
 int tsm_csv_find_time(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
@@ -472,5 +527,10 @@ int tsm_csv_find_time(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_s
     for (size_t i = 0; i < t->ncolumns; i++)
         if (tsm_csv_is_time_part(t, i))
             t->columns[i].role = TSM_CSV_TIME;
-    return rc;
+    if (!csv->json)
+        rename_unused_time(t);
+    /* The questions about the first table of a CSV file wait for those about its fields. */
+    return rc != TSM_OK || csv->json || csv->table
+               ? tsm_csv_ask(&csv->questions, csv->opt->types, rc, err)
+               : rc;
 }

@@ -1,10 +1,13 @@
-/* table/time/time_numbers.c: decides the unit of times that are numbers. */
+/* table/time/time_numbers.c: decides the unit of times that are numbers. It is the one that gives
+ * 1980 to next year; other numbers need an option. */
 #include <math.h>
 
 #include "base/num.h"
 #include "base/time.h"
 #include "table/time/time_sample.h"
 #include "base/banned.h"
+
+#define YEAR (365.2425 * TSM_DAY)
 
 struct numbers {
     size_t n;
@@ -30,79 +33,84 @@ static struct numbers scan_numbers(struct tsm_csv_texts texts)
     return w;
 }
 
-/* The unit in which all numbers are times from 1980 to 2100; 0: there is none. */
-static int64_t unit_by_size(const struct numbers *w)
-{
-    for (int64_t unit = TSM_SEC; unit > 0; unit /= 1000)
-        if (w->least * (double)unit >= 3.2e17 && w->most * (double)unit <= 4.1e18)
-            return unit;
-    return 0;
-}
-
-static bool are_days(const struct numbers *w)
-{
-    return w->least > 20000 && w->most < 80000;
-}
-
 static double size_of(const struct numbers *w)
 {
     return fmax(w->most, -w->least);
 }
 
-static const char *advice_on(const struct numbers *w, struct tsm_str name)
+/* 0: there is none. */
+static int64_t usual_unit(const struct tsm_csv_time_sample *s, const struct numbers *w)
 {
-    double size = size_of(w);
-    if (are_days(w))
-        return " --time-format " TSM_CSV_DAY_NUMBERS;
-    if (w->least >= 1678 && w->most <= 2200)
-        return w->fractions ? " --time-format " TSM_CSV_YEAR_NUMBERS : " --time-format %Y";
-    if (size > 9e12 || tsm_csv_has_word(name, "us ns"))
-        return size > 9e15 || tsm_csv_has_word(name, "ns") ? " --precision ns" : " --precision us";
-    return size > 9e9 || tsm_csv_has_word(name, "ms millis") ? " --precision ms" : " --precision s";
+    int64_t end = 0;
+    tsm_date_days(tsm_csv_this_year(s) + 2, 1, 1, &end);
+    for (int64_t unit = TSM_SEC; unit > 0; unit /= 1000)
+        if (w->least * (double)unit >= 3652.0 * TSM_DAY &&
+            w->most * (double)unit < (double)end * TSM_DAY)
+            return unit;
+    return 0;
 }
 
-const char *tsm_csv_guess_unit(struct tsm_csv_time_sample *s, size_t column)
+bool tsm_csv_is_unix_time(const struct tsm_csv_time_sample *s, struct tsm_str cell)
 {
-    struct numbers w = scan_numbers(tsm_csv_texts_of(s, column));
-    return advice_on(&w, s->t->columns[column].name);
+    const struct numbers w = scan_numbers((struct tsm_csv_texts){&cell, 1});
+    return usual_unit(s, &w);
 }
 
-/* Nanoseconds have no fraction. Without -f csv, the size of other times speaks against them too. */
-static bool may_be_nanoseconds(const struct numbers *w, bool promised)
+/* Offers the readings of numbers: all, or only the likeliest. `column` are options to put first. */
+static void offer_units(struct tsm_csv_time_sample *s, const struct numbers *w, struct tsm_str name,
+                        const char *column, bool all)
 {
-    double size = size_of(w);
-    return !w->fractions && (promised || size > 9e15 || (size < 3.2e8 && !are_days(w)));
+    static const char *const units[][2] = {
+        {"s", "seconds"}, {"ms", "milliseconds"}, {"us", "microseconds"}, {"ns", "nanoseconds"}};
+    const double size = size_of(w);
+    const bool days = w->least > 20000 && w->most < 80000;
+    const bool years = w->least >= 1678 && w->most <= 2200;
+    if (days || years)
+        tsm_csv_offer(&s->csv->questions, days ? "they are a spreadsheet's days" : "they are years",
+                      tsm_arena_printf(&s->arena, "%s --time-format %s", column,
+                                       days           ? TSM_CSV_DAY_NUMBERS
+                                       : w->fractions ? TSM_CSV_YEAR_NUMBERS
+                                                      : "%Y"),
+                      "");
+    int first = size > 9e15 || tsm_csv_has_word(name, "ns")         ? 3
+                : size > 9e12 || tsm_csv_has_word(name, "us")       ? 2
+                : size > 9e9 || tsm_csv_has_word(name, "ms millis") ? 1
+                                                                    : 0;
+    for (int i = first; i < 4 && (all || (i == first && !days && !years)); i++)
+        tsm_csv_offer(&s->csv->questions,
+                      tsm_arena_printf(&s->arena, "they are %s since 1970", units[i][1]),
+                      tsm_arena_printf(&s->arena, "%s --precision %s", column, units[i][0]), "");
 }
 
-int tsm_csv_decide_unit(struct tsm_csv_time_sample *s, struct tsm_csv_texts times, bool named,
-                        struct tsm_err *err)
+void tsm_csv_offer_numbers(struct tsm_csv_time_sample *s, size_t column)
+{
+    const struct numbers w = scan_numbers(tsm_csv_texts_of(s, column));
+    const struct tsm_str name = s->t->columns[column].name;
+    offer_units(s, &w, name, tsm_csv_time_option(s, "time", name), false);
+}
+
+/* A database's answer has its times under "time", and 0 for an aggregate, which is the same in
+ * every unit. Numbers that no larger unit can hold can only be nanoseconds, and so are
+ * the other times of such an answer. */
+void tsm_csv_decide_unit(struct tsm_csv_time_sample *s, struct tsm_csv_texts times)
 {
     struct tsm_csv_table *t = s->t;
     const struct numbers w = scan_numbers(times);
-    struct tsm_str name = t->columns[t->time].name;
-    const char *advice = advice_on(&w, name), *format = NULL;
-    bool promised = named && (s->csv->opt->nanoseconds || t->maker == TSM_CSV_FLUX);
-    bool answer = tsm_str_eq(t->columns[0].name, TSM_STR("name"));
-    int64_t unit = promised && !w.fractions ? 1 : unit_by_size(&w);
-    /* 2403051200 would be seconds of 2046. */
-    if (!t->times.unit &&
-        (!unit || (unit == TSM_SEC && w.least > (double)s->csv->context.now / 1e9 + 3e7)))
-        format = w.least >= 1e4 || !named ? tsm_csv_guess_format(s, t->time) : NULL;
-    if (!unit && named && may_be_nanoseconds(&w, promised || answer))
-        unit = 1;
-    if (!t->times.unit && (!unit || format))
-        return tsm_err_set(
-            err, TSM_EUSAGE,
-            "csv: the column '%.*s' has numbers as %.*s: name another column by --time "
-            "(now: there is none), or say which times they are, with%s%s%s",
-            TSM_CSV_SHOWN(name), TSM_CSV_SHOWN(times.text[0]), format ? format : "",
-            format ? " or" : "", advice);
-    t->times.unit = t->times.unit ? t->times.unit : unit;
-    const bool said = s->csv->opt->times.unit &&
-                      t->times.unit == tsm_precision_unit(tsm_str_of(strrchr(advice, ' ') + 1));
-    if (!said && w.least >= 0 && w.most * (double)t->times.unit < 365.0 * TSM_DAY)
-        tsm_csv_tell(s->csv, TSM_CSV_HINT, 0,
-                     "times as %.*s are in 1970; if they mean others, say so with%s",
-                     TSM_CSV_SHOWN(times.text[0]), advice);
-    return TSM_OK;
+    const struct tsm_str name = t->columns[t->time].name;
+    t->takes_zero = t->maker || tsm_str_eq(name, TSM_STR("time"));
+    if (t->times.unit || (t->takes_zero && size_of(&w) == 0))
+        return;
+    const bool nanoseconds = size_of(&w) > YEAR && (t->takes_zero || w.least > YEAR);
+    t->times.unit = nanoseconds ? 1 : usual_unit(s, &w);
+    t->numbers = true;
+    t->takes_1970 = !t->times.unit || (nanoseconds && (t->maker || tsm_csv_is_answer(t)));
+    if (t->times.unit)
+        return;
+    if (w.least >= 1e4)
+        tsm_csv_offer_formats(s, t->time);
+    offer_units(s, &w, name, "", true);
+    tsm_csv_offer_arrival(s);
+    tsm_csv_question(&s->csv->questions,
+                     "the numbers in '%.*s', as %.*s, are no Unix times from 1980 to next year",
+                     TSM_CSV_SHOWN(name), TSM_CSV_SHOWN(times.text[0]));
 }

@@ -123,6 +123,8 @@ static const struct form guesses[] = {
     {"%d/%m %K", NOTHING, 0, NULL},
     {"%d.%m. %K", NOTHING, 0, NULL},
     {"%b %d %K", NOTHING, 0, NULL},
+    {"%d %b %K", NOTHING, 0, NULL},
+    {"%a %b %d %K", NOTHING, 0, NULL},
     {"%b %d", NOTHING, 0, NULL},
     {"%d-%b", NOTHING, 0, NULL},
     {"%m/%d", NOTHING, 0, NULL},
@@ -159,6 +161,7 @@ static const struct part {
     {DAY, SECOND, "%H:%M:%S", CLOCKS},
     {DAY, SECOND, "%H.%M.%S", HOURS " " CLOCKS},
     {DAY, MINUTE, "%H.%M", HOURS " " CLOCKS},
+    {DAY, MINUTE, "%Hh%M", HOURS " " CLOCKS},
     {DAY, ALL, "%H %p", HOURS " " CLOCKS},
     {DAY, ALL, "%H:%M:%S:%f", CLOCKS},
     {DAY, HOUR, "%H -%*", HOURS " hours " CLOCKS},
@@ -190,6 +193,10 @@ static bool reads(const char *format, size_t width, struct tsm_str cell)
     if (strstr(format, ":%f") && memchr(cell.p + cell.n - 3, ':', 3)) /* :5 may be 5 ms */
         return false;
     if (format[strlen(format) - 1] == 'H' && m.seconds % 3600) /* 10.30 may be 10:30 */
+        return false;
+    if (strcmp(format, "%H%M%S") == 0 && m.nanos && m.seconds < 3600 && cell.p[0] != '0')
+        return false;                          /* 27.75 is rather a duration */
+    if (m.short_year && strstr(format, "%v:")) /* in 14-Mar-08:00:01 the 08 may be the hour */
         return false;
     if (strstr(format, "%v") || strstr(format, "%K"))
         return !m.nanos || strpbrk(format, "SK");
@@ -237,8 +244,8 @@ static bool may_be_count(const struct tsm_csv_time_sample *s, size_t column, con
 {
     const struct tsm_csv_candidate *c = &s->all[column];
     int64_t number;
-    if (f->width < 8) /* With -f csv small numbers in "time" are nanoseconds. */
-        return s->csv->opt->nanoseconds && tsm_str_eq(s->t->columns[column].name, TSM_STR("time"));
+    if (f->width < 8)
+        return tsm_str_eq(s->t->columns[column].name, TSM_STR("time")) && tsm_csv_is_answer(s->t);
     return f->width == 10 && tsm_parse_int(c->first, &number) &&
            (number < 1900000000 || number < s->csv->context.now / TSM_SEC + 86400);
 }
@@ -274,25 +281,20 @@ static const struct form *form_of(struct tsm_csv_time_sample *s, size_t column)
     return NULL;
 }
 
-bool tsm_csv_choose_by_format(struct tsm_csv_time_sample *s)
+enum tsm_csv_grain tsm_csv_grain_by_format(struct tsm_csv_time_sample *s, size_t column)
 {
-    int best = 0;
-    size_t found = s->t->time;
-    for (size_t i = 0; i < s->t->ncolumns; i++) {
-        struct tsm_str name = s->t->columns[i].name;
-        const struct form *f = has_dates(&s->all[i]) ? NULL : form_of(s, i);
-        if (!f || tsm_csv_is_taken(s, i))
-            continue;
-        bool named = tsm_csv_has_only(name, PERIODS, FILLERS " ref fiscal report reporting");
-        if (f->width && !named && !s->t->columns[i].unnamed &&
-            (f->names ? i > 0 : s->nrows < 2)) /* year_built, or an id */
-            continue;
-        int merit = 2 * (int)f->level + named;
-        found = merit > best ? i : found;
-        best = merit > best ? merit : best;
-    }
-    s->t->time = found;
-    return best > 0;
+    const struct tsm_csv_column *c = &s->t->columns[column];
+    const struct form *f = has_dates(&s->all[column]) ? NULL : form_of(s, column);
+    if (!f || tsm_csv_is_taken(s, column))
+        return TSM_CSV_NO_GRAIN;
+    if (f->width && !c->unnamed && tsm_csv_time_name(c->name) != TSM_CSV_NAMES_TIME &&
+        !tsm_csv_has_only(c->name, PERIODS, FILLERS " ref fiscal report reporting") &&
+        (f->names ? column > 0 : s->nrows < 2)) /* year_built, or an id */
+        return TSM_CSV_NO_GRAIN;
+    return strpbrk(f->format, "HK")        ? TSM_CSV_CLOCKS
+           : f->level == YEAR              ? TSM_CSV_YEARS
+           : f->level == MONTH && f->width ? TSM_CSV_MONTHS
+                                           : TSM_CSV_DAYS;
 }
 
 /* ---- further columns ------------------------------------------------------------------------- */
@@ -300,8 +302,12 @@ bool tsm_csv_choose_by_format(struct tsm_csv_time_sample *s)
 struct chain {
     const char *format;
     enum level level;
-    bool whole; /* the first column is a date, which may be all of the time */
+    bool whole;  /* the first column is a date, which may be all of the time */
+    bool open;   /* a column has joined that may as well be a field */
+    size_t sure; /* then the number of parts before it */
 };
+
+enum verdict { NO, MAYBE, YES };
 
 static void extend(struct tsm_csv_time_sample *s, struct chain *c, const char *format,
                    enum level to)
@@ -340,6 +346,8 @@ static bool is_named(const struct tsm_csv_time_sample *s, size_t column, const s
          (tsm_csv_has_word(name, "s ms sec seconds") || tsm_csv_is_word(name, "minute"))) ||
         (p->to == DAY && tsm_csv_has_only(name, "year month", FILLERS)))
         return false;
+    if (p->format[1] == 'j' && tsm_csv_is_word(name, "doy"))
+        return true;
     if (name.n == 1)
         return column && column == last_part(t) + 1 &&
                (name.p[0] | 0x20) == (p->format[1] | 0x20) && s->all[column - 1].repeats &&
@@ -358,68 +366,113 @@ static bool is_clock_of(struct tsm_str dates, struct tsm_str name)
     return false;
 }
 
-/* A column of clocks belongs to the dates if its name says so, or if rows need it to differ. */
-static size_t find_clock(struct tsm_csv_time_sample *s)
+/* 0: the name does not say that the column's clocks belong to the dates. */
+static int clock_rank(const struct tsm_csv_table *t, size_t column)
 {
-    const struct tsm_csv_table *t = s->t;
+    const struct tsm_str name = t->columns[column].name;
     struct tsm_csv_meaning zone;
-    size_t found = TSM_CSV_NO_COLUMN;
-    int best = s->all[last_part(t)].repeats ? -1 : 0;
-    for (size_t i = 0; i < t->ncolumns; i++) {
-        if (i == t->time || !has_form(&s->all[i], TSM_CSV_CLOCK))
-            continue;
-        int name = (int)tsm_csv_time_name(t->columns[i].name);
-        if (!name && (tsm_csv_has_only(t->columns[i].name, CLOCK_WORDS, "") ||
-                      is_clock_of(t->columns[t->time].name, t->columns[i].name) ||
-                      tsm_csv_zone_find(t->times.zones, t->columns[i].name, &zone)))
-            name = TSM_CSV_MENTIONS_TIME;
-        if (name > best || (name && name == best && i == t->time + 1)) {
-            found = i;
-            best = name;
-        }
-    }
-    return found;
+    if (tsm_csv_time_name(name) == TSM_CSV_NAMES_TIME)
+        return 4;
+    if (tsm_csv_has_word(name, "duration elapsed moving total lap run finish"))
+        return 0;
+    if (tsm_csv_has_only(name, CLOCK_WORDS, "") || is_clock_of(t->columns[t->time].name, name))
+        return 3;
+    if (tsm_csv_has_word(name, TSM_CSV_STARTS))
+        return 2;
+    return tsm_csv_time_name(name) || tsm_csv_zone_find(t->times.zones, name, &zone) ||
+           (t->columns[column].unnamed && column == last_part(t) + 1);
 }
 
-/* Numbers beside a date may be values, as a duration. They are its clock if rows need them, or
- * those of an earlier file did. */
-static bool may_continue(const struct tsm_csv_time_sample *s, const struct chain *c, size_t column)
+/* A column of clocks surely belongs to the dates if its name says so better than any other. */
+static enum verdict find_clock(struct tsm_csv_time_sample *s, size_t *found)
+{
+    const struct tsm_csv_table *t = s->t;
+    enum verdict verdict = NO;
+    int best = -1;
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        if (i == t->time || !has_form(&s->all[i], TSM_CSV_CLOCK) || tsm_csv_is_taken(s, i))
+            continue;
+        const int rank = clock_rank(t, i);
+        if (rank >= best)
+            verdict = rank > best && rank ? YES : MAYBE;
+        if (rank > best || (rank == best && i == t->time + 1))
+            *found = i;
+        best = rank > best ? rank : best;
+    }
+    return verdict;
+}
+
+/* Numbers beside a date may be values, as a duration. Leading zeros show that they are its clock,
+ * and so do dates that repeat beside a column of hours. */
+static enum verdict may_continue(const struct tsm_csv_time_sample *s, const struct chain *c,
+                                 size_t column)
 {
     const struct tsm_csv_table *t = s->t;
     const struct tsm_csv_candidate *cells = &s->all[column];
+    const struct tsm_str name = t->columns[column].name;
     bool beside = column == last_part(t) + 1 || column + 1 == t->time;
     if (c->level > DAY)
-        return beside || tsm_csv_has_word(t->columns[column].name, "minute second");
+        return beside || tsm_csv_has_word(name, "minute second") ? YES : NO;
     if (!c->whole || !has_form(cells, TSM_CSV_TIME_NUMBER))
-        return true;
-    if (beside && (cells->padded || tsm_csv_has_word(t->columns[column].name, "hhmm hhmmss")))
-        return true;
-    const bool needed = s->all[t->time].repeats || tsm_csv_was_left_out(s, column);
-    if (!tsm_csv_has_word(t->columns[column].name, HOURS " hhmm hrmn hhmmss"))
-        return beside && needed;
-    return needed || (s->nrows == 1 && !s->csv->complete);
+        return YES;
+    if (beside && (cells->padded || tsm_csv_has_word(name, "hhmm hhmmss")))
+        return YES;
+    if (!tsm_csv_has_word(name, HOURS " hhmm hrmn hhmmss"))
+        return beside || tsm_csv_has_word(name, CLOCK_WORDS) ? MAYBE : NO;
+    return s->all[t->time].repeats || (s->nrows == 1 && !s->csv->complete) ? YES : MAYBE;
+}
+
+/* 10.3 may be 10:30, so there must be only quarters, or a fraction that cannot be minutes. */
+static bool has_decimal_hours(struct tsm_csv_time_sample *s, size_t column)
+{
+    const struct tsm_csv_texts cells = tsm_csv_texts_of(s, column);
+    bool quarters = cells.n, large = false;
+    struct tsm_csv_moment m;
+    for (size_t i = 0; i < cells.n; i++) {
+        if (!tsm_csv_take_apart(&(struct tsm_csv_time){.format = "%H"}, cells.text[i], &m))
+            return false;
+        quarters &= m.seconds % 900 == 0;
+        large |= m.seconds % 3600 / 36 >= 60;
+    }
+    return quarters || large;
+}
+
+static bool join(struct tsm_csv_time_sample *s, struct chain *c, size_t column,
+                 enum verdict verdict, const struct part *p)
+{
+    struct tsm_csv_table *t = s->t;
+    /* A column named "time" may well be all of it. */
+    if (!c->open && (verdict == MAYBE || tsm_str_eq(t->columns[t->time].name, TSM_STR("time")))) {
+        c->open = true;
+        c->sure = t->nparts;
+    }
+    t->parts[t->nparts++] = column;
+    extend(s, c, p->format, p->to);
+    return true;
 }
 
 static bool add_part(struct tsm_csv_time_sample *s, struct chain *c)
 {
+    static const struct part any_clock = {DAY, ALL, "%K", NULL}, hours = {DAY, ALL, "%H", NULL};
     struct tsm_csv_table *t = s->t;
-    size_t clock = c->level == DAY ? find_clock(s) : TSM_CSV_NO_COLUMN;
-    if (clock != TSM_CSV_NO_COLUMN) {
-        t->parts[t->nparts++] = clock;
-        extend(s, c, "%K", ALL);
-        return true;
-    }
+    size_t clock = 0;
+    const enum verdict of_clock = c->level == DAY ? find_clock(s, &clock) : NO;
+    if (of_clock == YES)
+        return join(s, c, clock, YES, &any_clock);
     for (const struct part *p = parts; p < END(parts); p++) {
         for (size_t i = 0; p->from == c->level && i < t->ncolumns; i++) {
             if (tsm_csv_is_time_part(t, i) || !is_named(s, i, p) || !may_continue(s, c, i) ||
                 !fits(s, i, p->format, 0) || tsm_csv_is_taken(s, i))
                 continue;
-            t->parts[t->nparts++] = i;
-            extend(s, c, p->format, p->to);
-            return true;
+            return join(s, c, i, may_continue(s, c, i), p);
         }
     }
-    return false;
+    for (size_t i = 0; c->level == DAY && i < t->ncolumns; i++)
+        if (!tsm_csv_is_time_part(t, i) &&
+            tsm_csv_has_only(t->columns[i].name, HOURS " " CLOCK_WORDS, FILLERS) &&
+            !tsm_csv_is_taken(s, i) && has_decimal_hours(s, i))
+            return join(s, c, i, MAYBE, &hours);
+    return of_clock && join(s, c, clock, MAYBE, &any_clock);
 }
 
 static bool has_halves(struct tsm_csv_time_sample *s, size_t column)
@@ -454,8 +507,7 @@ static bool needs_half(struct tsm_csv_time_sample *s, const struct chain *c)
 static void add_parts(struct tsm_csv_time_sample *s, struct chain *c)
 {
     struct tsm_csv_table *t = s->t;
-    bool more = !tsm_str_eq(t->columns[t->time].name, TSM_STR("time"));
-    while (more)
+    for (bool more = true; more;)
         more = add_part(s, c);
     for (size_t i = 0; c->level > DAY && i < t->ncolumns; i++) {
         if ((i == last_part(t) + 1 || tsm_csv_has_word(t->columns[i].name, "am ampm")) &&
@@ -544,84 +596,113 @@ static const char *format_of_clocks(struct tsm_csv_time_sample *s)
     return unpadded ? "%v %H:%M:%S" : NULL;
 }
 
-/* 10.3 may be 10:30, so there must be only quarters, or a fraction that cannot be minutes. */
-static bool has_decimal_hours(struct tsm_csv_time_sample *s, size_t column)
-{
-    const struct tsm_csv_texts cells = tsm_csv_texts_of(s, column);
-    bool quarters = cells.n, large = false;
-    struct tsm_csv_moment m;
-    for (size_t i = 0; i < cells.n; i++) {
-        if (!tsm_csv_take_apart(&(struct tsm_csv_time){.format = "%H"}, cells.text[i], &m))
-            return false;
-        quarters &= m.seconds % 900 == 0;
-        large |= m.seconds % 3600 / 36 >= 60;
-    }
-    return quarters || large;
-}
-
-/* "DoY" and hours such as 2.5 may be values, so they are only proposed, in case rows clash. */
-static void propose_further_parts(struct tsm_csv_time_sample *s, struct chain c)
-{
-    struct tsm_csv_table *t = s->t;
-    const size_t nparts = t->nparts;
-    struct tsm_buf out = {0};
-    for (size_t i = 0; i < t->ncolumns; i++) {
-        const struct tsm_str name = t->columns[i].name;
-        const bool day = c.level == YEAR && tsm_csv_is_word(name, "doy") && fits(s, i, "%j", 0);
-        if (day ||
-            (c.level == DAY && tsm_csv_has_only(name, HOURS, FILLERS) && has_decimal_hours(s, i))) {
-            t->parts[t->nparts++] = i;
-            extend(s, &c, day ? "%j" : "%H", day ? DAY : ALL);
-            add_parts(s, &c);
-        }
-    }
-    if (t->nparts == nparts)
-        return;
-    tsm_csv_add_time_columns(t, &out);
-    tsm_csv_add_option(&out, "time-format", tsm_str_of(c.format));
-    t->time_guess = tsm_arena_str(&t->arena, tsm_buf_view(&out));
-    t->nparts = nparts;
-    tsm_buf_release(&out);
-}
-
-int tsm_csv_complete_time(struct tsm_csv_time_sample *s, struct tsm_err *err)
+/* Returns false if the columns of --time form no time. */
+static bool complete(struct tsm_csv_time_sample *s, struct chain *chain)
 {
     struct tsm_csv_table *t = s->t;
     const struct tsm_csv_candidate *first = &s->all[t->time];
-    struct chain c = {"%v", DAY, true};
+    struct chain c = {.format = "%v", .level = DAY, .whole = true};
     size_t taken = 0;
     if (t->times.format || !first->filled) {
         if (!s->csv->opt->time.n && !first->formatted && !first->forms[TSM_CSV_INSTANT] &&
             !tsm_str_eq(t->columns[t->time].name, TSM_STR("time")))
             add_part(s, &c);
-        return TSM_OK;
+        *chain = (struct chain){.level = ALL};
+        return true;
     }
     s->trials = 0;
     const struct form *f = has_dates(first) ? NULL : form_of(s, t->time);
     if (f)
-        c = (struct chain){f->format, f->level, f->level == DAY};
+        c = (struct chain){.format = f->format, .level = f->level, .whole = f->level == DAY};
     else if (first->forms[TSM_CSV_INSTANT])
-        c = has_idle_midnight(s) ? (struct chain){"%v 00:00:00", DAY, true}
-                                 : (struct chain){"%v %K", ALL, false};
+        c = has_idle_midnight(s)
+                ? (struct chain){.format = "%v 00:00:00", .level = DAY, .whole = true}
+                : (struct chain){.format = "%v %K", .level = ALL};
     else if (has_form(first, TSM_CSV_TIME_NUMBER) && (t->nparts || first->longest > 8))
         c.level = NOTHING;
     while (taken < t->nparts && take_part(s, &c, t->parts[taken]))
         taken++;
     if (taken < t->nparts)
+        return false;
+    if (!s->csv->opt->time.n && (f || has_dates(first)))
+        add_parts(s, &c);
+    if ((f || has_dates(first)) && strcmp(c.format, "%v") != 0)
+        t->times.format = strcmp(c.format, "%v %K") == 0 ? format_of_clocks(s) : c.format;
+    *chain = f || has_dates(first) ? c : (struct chain){.level = ALL};
+    return true;
+}
+
+/* Offers the columns of the time: with all its parts, and with only the sure ones. */
+static void offer_chain(struct tsm_csv_time_sample *s, const struct chain *c)
+{
+    struct tsm_csv_table table = *s->t;
+    for (int sure = !c->open; sure <= 1; sure++) {
+        struct tsm_buf when = {0}, options = {0};
+        table.nparts = sure && c->open ? c->sure : table.nparts;
+        tsm_buf_printf(&when, "the time is in '%.*s'",
+                       TSM_CSV_SHOWN(table.columns[table.time].name));
+        for (size_t i = 0; i < table.nparts; i++)
+            tsm_buf_printf(&when, " and '%.*s'", TSM_CSV_SHOWN(table.columns[table.parts[i]].name));
+        tsm_csv_add_time_columns(&table, &options);
+        if (!sure && table.times.format)
+            tsm_csv_add_option(&options, "time-format", tsm_str_of(table.times.format));
+        tsm_csv_offer(&s->csv->questions, tsm_buf_cstr(&when), tsm_buf_cstr(&options), "");
+        tsm_buf_release(&when);
+        tsm_buf_release(&options);
+    }
+}
+
+/* A column that is no part of a time without a clock, but may be its clock in some other form. */
+static size_t find_unread_clock(struct tsm_csv_time_sample *s, const struct chain *chain)
+{
+    const struct tsm_csv_table *t = s->t;
+    for (size_t i = 0; chain->level <= DAY && i < t->ncolumns; i++) {
+        const struct tsm_csv_candidate *c = &s->all[i];
+        if (c->filled && !tsm_csv_is_time_part(t, i) && !tsm_csv_is_taken(s, i) &&
+            (has_form(c, TSM_CSV_CLOCK) ||
+             (tsm_csv_has_only(t->columns[i].name, CLOCK_WORDS, FILLERS) &&
+              tsm_csv_is_digit(c->first.p[0]) && !has_dates(c) &&
+              (!has_form(c, TSM_CSV_TIME_NUMBER) || chain->level < DAY))))
+            return i;
+    }
+    return TSM_CSV_NO_COLUMN;
+}
+
+int tsm_csv_complete_time(struct tsm_csv_time_sample *s, bool ask, struct tsm_err *err)
+{
+    const struct tsm_csv_table *t = s->t;
+    struct chain c;
+    if (!complete(s, &c))
         return tsm_err_set(
             err, TSM_EUSAGE,
             "csv: the columns of --time make no time: name them from the year down, or "
             "say how they are written, with spaces between them, as --time-format '%%d %%m %%Y'");
-    if (!s->csv->opt->time.n)
-        add_parts(s, &c);
-    if ((f || has_dates(first)) && strcmp(c.format, "%v") != 0)
-        t->times.format = strcmp(c.format, "%v %K") == 0 ? format_of_clocks(s) : c.format;
-    if ((f || has_dates(first)) && !s->csv->opt->time.n)
-        propose_further_parts(s, c);
+    const size_t other = !ask     ? TSM_CSV_NO_COLUMN
+                         : c.open ? t->parts[c.sure]
+                                  : find_unread_clock(s, &c);
+    if (other != TSM_CSV_NO_COLUMN) {
+        offer_chain(s, &c);
+        tsm_csv_question(&s->csv->questions, "'%.*s' may be a field, or a part of the time%s",
+                         TSM_CSV_SHOWN(t->columns[other].name),
+                         c.open ? "" : " that needs --time and --time-format");
+    }
     return TSM_OK;
 }
 
-/* ---- what to propose ------------------------------------------------------------------------- */
+bool tsm_csv_try_time(struct tsm_csv_time_sample *s, size_t column, bool offer)
+{
+    struct tsm_csv_table table = *s->t;
+    struct tsm_csv_time_sample trial = {
+        .csv = s->csv, .t = &table, .rows = s->rows, .nrows = s->nrows, .all = s->all};
+    struct chain c = {0};
+    table.time = column;
+    if (complete(&trial, &c) && offer)
+        offer_chain(&trial, &c);
+    tsm_arena_release(&trial.arena);
+    return !c.open && c.format && strpbrk(c.format, "HK");
+}
+
+/* ---- what to offer --------------------------------------------------------------------------- */
 
 static bool reads_both(const struct form *f, const struct form *end, struct tsm_str a,
                        struct tsm_str b)
@@ -665,9 +746,8 @@ static int likely_year(struct tsm_csv_time_sample *s, const char *format)
     return latest_year(s, format);
 }
 
-/* The options for a time that begins with this column. */
-static const char *propose(struct tsm_csv_time_sample *s, size_t column, struct chain c,
-                           bool yearless)
+/* Offers a time that begins with this column. */
+static void propose(struct tsm_csv_time_sample *s, size_t column, struct chain c, bool yearless)
 {
     struct tsm_csv_table table = *s->t;
     struct tsm_csv_time_sample trial = {
@@ -678,12 +758,15 @@ static const char *propose(struct tsm_csv_time_sample *s, size_t column, struct 
     add_parts(&trial, &c);
     tsm_csv_add_time_columns(&table, &out);
     tsm_csv_add_option(&out, "time-format", tsm_str_of(c.format));
+    const int year = yearless ? likely_year(&trial, c.format) : strpbrk(c.format, "vYy") ? 0 : 1970;
+    const char *when = tsm_arena_printf(&s->arena, "the times have the format %s", c.format);
     if (yearless)
-        tsm_buf_printf(&out, " --first-year %d", likely_year(&trial, c.format));
-    const char *text = tsm_arena_str(&s->arena, tsm_buf_view(&out)).p;
+        tsm_buf_printf(&out, " --first-year %d", year);
+    tsm_csv_offer(&s->csv->questions,
+                  year ? tsm_arena_printf(&s->arena, "%s and are in %d", when, year) : when,
+                  tsm_buf_cstr(&out), "");
     tsm_buf_release(&out);
     tsm_arena_release(&trial.arena);
-    return text;
 }
 
 /* Returns true if the %* that ends the format would pass over a part of the clock, or a zone. */
@@ -721,9 +804,9 @@ static bool would_discard_time(struct tsm_csv_time_sample *s, size_t column, con
     return any;
 }
 
-const char *tsm_csv_guess_format(struct tsm_csv_time_sample *s, size_t column)
+void tsm_csv_offer_formats(struct tsm_csv_time_sample *s, size_t column)
 {
-    const char *found = NULL;
+    bool found = false;
     bool dated = false; /* the column has times, but no guess reads all of them */
     for (const struct form *f = guesses; f < END(guesses); f++) {
         if (has_form(&s->all[column], TSM_CSV_TIME_NUMBER) != (f->width > 0) ||
@@ -739,24 +822,22 @@ const char *tsm_csv_guess_format(struct tsm_csv_time_sample *s, size_t column)
                            : strchr(f->format, 'K') ? ALL
                            : strchr(f->format, 'd') ? DAY
                                                     : MONTH;
-        const char *options = propose(s, column, (struct chain){f->format, level, false},
-                                      !f->level);
-        found = found ? tsm_arena_printf(&s->arena, "%s or%s", found, options) : options;
+        propose(s, column, (struct chain){.format = f->format, .level = level}, !f->level);
+        found = true;
     }
-    if (dated && !found)
-        return tsm_arena_printf(&s->arena, "%s --time-format FORMAT (see man tsm-ingest)",
-                                tsm_csv_time_option(s, "time", s->t->columns[column].name));
-    return found;
 }
 
-const char *tsm_csv_guess_parts(struct tsm_csv_time_sample *s)
+void tsm_csv_offer_parts(struct tsm_csv_time_sample *s)
 {
     for (size_t i = 0; i < s->t->ncolumns; i++)
         if (tsm_csv_has_only(s->t->columns[i].name, YEARS, FILLERS) && s->all[i].filled)
-            return NULL;
-    for (const struct part *p = parts; p < END(parts); p++)
-        for (size_t i = 0; p->from == YEAR && i < s->t->ncolumns; i++)
-            if (is_named(s, i, p) && fits(s, i, p->format, 0))
-                return propose(s, i, (struct chain){p->format, p->to, false}, true);
-    return NULL;
+            return;
+    for (const struct part *p = parts; p < END(parts); p++) {
+        for (size_t i = 0; p->from == YEAR && i < s->t->ncolumns; i++) {
+            if (is_named(s, i, p) && fits(s, i, p->format, 0)) {
+                propose(s, i, (struct chain){.format = p->format, .level = p->to}, true);
+                return;
+            }
+        }
+    }
 }

@@ -4,7 +4,6 @@
 #include <strings.h>
 
 #include "base/alloc.h"
-#include "base/num.h"
 #include "base/time.h"
 #include "base/banned.h"
 
@@ -14,7 +13,6 @@ static void note_cell(const struct tsm_csv_table *t, struct tsm_csv_candidate *c
                       struct tsm_str cell)
 {
     struct tsm_csv_moment m;
-    int64_t number;
     bool range;
     if (cell.n == 0)
         return;
@@ -23,10 +21,10 @@ static void note_cell(const struct tsm_csv_table *t, struct tsm_csv_candidate *c
     c->filled++;
     c->forms[tsm_csv_time_form(cell, &range)]++;
     c->ranges += range;
-    c->resembling += tsm_csv_resembles_time(cell) || (cell.n == 8 && tsm_parse_int(cell, &number));
+    c->resembling += tsm_csv_resembles_time(cell);
     c->formatted += t->times.format && tsm_csv_take_apart(&t->times, cell, &m);
     c->repeats |= tsm_str_eq(cell, c->last);
-    c->padded |= cell.n >= 4 && cell.p[0] == '0' && tsm_parse_int(cell, &number);
+    c->padded |= cell.n >= 4 && cell.p[0] == '0' && tsm_csv_is_digit(cell.p[1]);
     c->longest = cell.n > c->longest ? cell.n : c->longest;
     c->last = cell;
 }
@@ -72,26 +70,7 @@ struct tsm_csv_texts tsm_csv_texts_of(struct tsm_csv_time_sample *s, size_t colu
     return texts;
 }
 
-unsigned tsm_csv_stored_as(const struct tsm_csv_time_sample *s, size_t column)
-{
-    const struct tsm_csv_options *opt = s->csv->opt;
-    struct tsm_str measurement = opt->measurement.n ? opt->measurement : s->csv->context.stem;
-    if (opt->measurement_column || !measurement.n)
-        return 0;
-    return tsm_csv_known_get(s->csv->context.known, measurement, s->t->columns[column].name);
-}
-
-bool tsm_csv_was_left_out(const struct tsm_csv_time_sample *s, size_t column)
-{
-    if (s->csv->opt->fields.n || tsm_csv_stored_as(s, column))
-        return false;
-    for (size_t i = 0; i < s->t->ncolumns; i++)
-        if (tsm_csv_stored_as(s, i))
-            return true;
-    return false;
-}
-
-bool tsm_csv_is_taken(struct tsm_csv_time_sample *s, size_t column)
+bool tsm_csv_is_taken(const struct tsm_csv_time_sample *s, size_t column)
 {
     const struct tsm_csv_options *opt = s->csv->opt;
     const struct tsm_csv_column *c = &s->t->columns[column];
@@ -100,7 +79,16 @@ bool tsm_csv_is_taken(struct tsm_csv_time_sample *s, size_t column)
         return true;
     if (opt->measurement_column)
         return tsm_str_eq(opt->measurement, c->name);
-    return !opt->tags.n && tsm_csv_stored_as(s, column) == TSM_CSV_KNOWN_TAG;
+    const struct tsm_str measurement = opt->measurement.n ? opt->measurement : s->csv->context.stem;
+    return !opt->tags.n && measurement.n &&
+           tsm_csv_known_get(s->csv->context.known, measurement, c->name) == TSM_CSV_KNOWN_TAG;
+}
+
+bool tsm_csv_is_answer(const struct tsm_csv_table *t)
+{
+    return tsm_csv_column(t, TSM_STR("time")) &&
+           (tsm_str_eq(t->columns[0].name, TSM_STR("name")) ||
+            (tsm_csv_column(t, TSM_STR("name")) && tsm_csv_column(t, TSM_STR("tags"))));
 }
 
 bool tsm_csv_is_time_part(const struct tsm_csv_table *t, size_t column)
@@ -171,6 +159,16 @@ bool tsm_csv_is_local(struct tsm_str name)
     return tsm_csv_has_word(name, "local localtime lst ortszeit");
 }
 
+bool tsm_csv_is_local_twin(struct tsm_str name, struct tsm_str utc)
+{
+    if (!tsm_csv_has_word(utc, "utc gmt") || tsm_csv_has_word(name, "utc gmt"))
+        return false;
+    if (tsm_csv_is_local(name) && tsm_csv_time_name(utc) == TSM_CSV_NAMES_TIME)
+        return true;
+    return utc.n > 3 && tsm_csv_has_word(tsm_str(utc.p + utc.n - 3, 3), "utc gmt") &&
+           name.n <= utc.n + 2 && tsm_str_starts(name, tsm_str(utc.p, utc.n - 3));
+}
+
 int tsm_csv_this_year(const struct tsm_csv_time_sample *s)
 {
     int year, month, day;
@@ -186,4 +184,19 @@ const char *tsm_csv_time_option(struct tsm_csv_time_sample *s, const char *name,
     const char *text = tsm_arena_str(&s->arena, tsm_buf_view(&out)).p;
     tsm_buf_release(&out);
     return text;
+}
+
+void tsm_csv_offer_option(struct tsm_csv_time_sample *s, const char *when, const char *name,
+                          const char *value)
+{
+    tsm_csv_offer(&s->csv->questions, when, tsm_csv_time_option(s, name, tsm_str_of(value)), "");
+}
+
+/* The rows of a CSV file arrive at once, so only numbers keep them apart. */
+void tsm_csv_offer_arrival(struct tsm_csv_time_sample *s)
+{
+    const struct tsm_csv *csv = s->csv;
+    const bool numbered = s->nrows > 1 && !csv->json && !csv->opt->duplicates;
+    tsm_csv_offer(&s->csv->questions, "the rows are to get the present time",
+                  numbered ? " --time now --duplicates keep" : " --time now", "");
 }

@@ -5,6 +5,19 @@
 
 #include "table/table.h"
 
+#define TSM_CSV_STARTS "start starts started begin beginning from open debut von"
+#define TSM_CSV_ENDS "end ends ended ending stop to until till close fin bis"
+
+/* The finest part of a time that a column has. Months written as 2024-03 count as days, as no value
+ * looks like them. */
+enum tsm_csv_grain {
+    TSM_CSV_NO_GRAIN,
+    TSM_CSV_YEARS,
+    TSM_CSV_MONTHS,
+    TSM_CSV_DAYS,
+    TSM_CSV_CLOCKS,
+};
+
 /* These statistics describe one column's cells in the first rows of the sample. */
 struct tsm_csv_candidate {
     size_t forms[TSM_CSV_TIME_FORMS];
@@ -12,6 +25,7 @@ struct tsm_csv_candidate {
     bool padded;                        /* true if some number has a leading zero, such as 0930 */
     bool repeats;                       /* true if some cell equals the previous one */
     struct tsm_str first, second, last; /* the first, second and last non-empty cell */
+    enum tsm_csv_grain grain;           /* set while the time column is chosen */
 };
 
 struct tsm_csv_time_sample {
@@ -42,11 +56,9 @@ void tsm_csv_profile_columns(struct tsm_csv_time_sample *s);
  * timestamp text, which may be joined from several columns. */
 struct tsm_csv_texts tsm_csv_texts_of(struct tsm_csv_time_sample *s, size_t column);
 /* Returns true if options, annotations or stored tags give the column a role other than time. */
-bool tsm_csv_is_taken(struct tsm_csv_time_sample *s, size_t column);
-/* Returns what the column is in the stored measurement, as bits of table/columns/known.h. */
-unsigned tsm_csv_stored_as(const struct tsm_csv_time_sample *s, size_t column);
-/* Returns true if the stored measurement has other columns of the table, but not this one. */
-bool tsm_csv_was_left_out(const struct tsm_csv_time_sample *s, size_t column);
+bool tsm_csv_is_taken(const struct tsm_csv_time_sample *s, size_t column);
+/* Returns true if the header has the form of an answer of influxd or tsm-query. */
+bool tsm_csv_is_answer(const struct tsm_csv_table *t);
 bool tsm_csv_is_time_part(const struct tsm_csv_table *t, size_t column);
 /* Returns true if a word of the text is in `words`, a lower-case list separated by spaces. */
 bool tsm_csv_has_word(struct tsm_str text, const char *words);
@@ -54,10 +66,16 @@ bool tsm_csv_has_word(struct tsm_str text, const char *words);
  * all `fillers`. Both lists are separated by spaces. */
 bool tsm_csv_has_only(struct tsm_str text, const char *words, const char *fillers);
 bool tsm_csv_is_local(struct tsm_str name); /* true if a column's name indicates local time */
+/* Returns true for names such as HourDK beside HourUTC, or "Local time" beside "Time (GMT)". */
+bool tsm_csv_is_local_twin(struct tsm_str name, struct tsm_str utc);
 int tsm_csv_this_year(const struct tsm_csv_time_sample *s);
 /* Returns " --NAME VALUE", quoted for a shell and allocated in s->arena. */
 const char *tsm_csv_time_option(struct tsm_csv_time_sample *s, const char *name,
                                 struct tsm_str value);
+/* These offer a reading for the next question: one option, or the time of arrival. */
+void tsm_csv_offer_option(struct tsm_csv_time_sample *s, const char *when, const char *name,
+                          const char *value);
+void tsm_csv_offer_arrival(struct tsm_csv_time_sample *s);
 
 /* ---- time_column.c ---- */
 
@@ -67,30 +85,31 @@ bool tsm_csv_is_version(struct tsm_str name, struct tsm_str value, bool varies);
 
 /* ---- time_parts.c ---- */
 
-/* Chooses a time column that needs a format, such as years. Returns false if there is none. */
-bool tsm_csv_choose_by_format(struct tsm_csv_time_sample *s);
+/* Returns the grain of a column whose times need a format, such as years. */
+enum tsm_csv_grain tsm_csv_grain_by_format(struct tsm_csv_time_sample *s, size_t column);
 /* Finds the time column's format, if it needs one. Without --time, adds columns with finer parts of
- * the time, such as the hour. Returns TSM_EUSAGE if the columns of --time form no time. */
-int tsm_csv_complete_time(struct tsm_csv_time_sample *s, struct tsm_err *err);
-/* Guesses command-line options that would read the column as times, for a hint; or gives NULL. */
-const char *tsm_csv_guess_format(struct tsm_csv_time_sample *s, size_t column);
-/* Returns true if both texts are times in one of the formats that are detected or guessed. */
+ * the time, such as the hour; with `ask`, a column that only may be one raises a question. Returns
+ * TSM_EUSAGE if the columns of --time form no time. */
+int tsm_csv_complete_time(struct tsm_csv_time_sample *s, bool ask, struct tsm_err *err);
+/* Returns true if a time that begins with this column surely has a clock. May offer that time. */
+bool tsm_csv_try_time(struct tsm_csv_time_sample *s, size_t column, bool offer);
+/* Offers the formats that would read the column as times, if there are any. */
+void tsm_csv_offer_formats(struct tsm_csv_time_sample *s, size_t column);
+/* Offers the columns that form a time without a year, if there are any. */
+void tsm_csv_offer_parts(struct tsm_csv_time_sample *s);
+/* Returns true if both texts are times in one of the formats that are detected or offered. */
 bool tsm_csv_share_format(struct tsm_str a, struct tsm_str b);
-/* Returns options to suggest for columns that form a time without a year, or NULL. */
-const char *tsm_csv_guess_parts(struct tsm_csv_time_sample *s);
 
-/* ---- time_dates.c, time_numbers.c, time_zone.c; an ambiguous sample gives TSM_EUSAGE ---- */
+/* ---- time_dates.c, time_numbers.c, time_zone.c; an ambiguous sample raises a question ---- */
 
 /* Decides the order of day, month and year, and the century of two-digit years. */
-int tsm_csv_decide_dates(struct tsm_csv_time_sample *s, struct tsm_csv_texts times,
-                         struct tsm_err *err);
-/* Decides the unit of numeric timestamps, such as seconds. `named` is true if the time column was
- * chosen by a command-line option or by its header. */
-int tsm_csv_decide_unit(struct tsm_csv_time_sample *s, struct tsm_csv_texts times, bool named,
-                        struct tsm_err *err);
-/* Returns options to suggest that would read a column of numbers as times. */
-const char *tsm_csv_guess_unit(struct tsm_csv_time_sample *s, size_t column);
-int tsm_csv_decide_zone(struct tsm_csv_time_sample *s, struct tsm_csv_texts times,
-                        struct tsm_err *err);
+void tsm_csv_decide_dates(struct tsm_csv_time_sample *s, struct tsm_csv_texts times);
+/* Decides the unit of numeric timestamps, such as seconds. */
+void tsm_csv_decide_unit(struct tsm_csv_time_sample *s, struct tsm_csv_texts times);
+/* Returns true if the cell is a number that some unit puts between 1980 and next year. */
+bool tsm_csv_is_unix_time(const struct tsm_csv_time_sample *s, struct tsm_str cell);
+/* Offers the likeliest reading of a column of numbers as times. */
+void tsm_csv_offer_numbers(struct tsm_csv_time_sample *s, size_t column);
+void tsm_csv_decide_zone(struct tsm_csv_time_sample *s, struct tsm_csv_texts times);
 
 #endif

@@ -3,8 +3,10 @@
  * lines above the header. If a zone is unreadable or only mentioned, the user is asked for an
  * option. */
 #include <math.h>
+#include <stdlib.h>
 
 #include "base/num.h"
+#include "base/time.h"
 #include "table/time/time_sample.h"
 #include "base/banned.h"
 
@@ -272,31 +274,54 @@ static bool meanings_agree(const struct tsm_csv_time_sample *s, struct tsm_csv_t
     return s->csv->complete && (m->first.rules || m->second.rules);
 }
 
-static int require_zone_option(struct tsm_csv_time_sample *s, const struct statement *found,
-                               struct tsm_err *err)
+static void offer_zone(struct tsm_csv_time_sample *s, const char *name)
 {
-    const struct tsm_csv_meaning *m = &found->meaning;
-    return tsm_err_set(
-        err, TSM_EUSAGE,
-        "csv: the file has '%.*s', which %s: name the zone of the times, as%s or%s",
-        TSM_CSV_SHOWN(found->text),
-        !m->first.name            ? "is no known zone"
-        : found->weight == STATED ? "may mean several zones"
-                                  : "may be its zone",
-        tsm_csv_time_option(s, "time-zone", tsm_str_of(m->first.name ? m->first.name : "Local")),
-        tsm_csv_time_option(s, "time-zone", tsm_str_of(m->second.name ? m->second.name : "UTC")));
+    tsm_csv_offer_option(s,
+                         strcmp(name, "Local") == 0
+                             ? "the zone is that of this computer"
+                             : tsm_arena_printf(&s->arena, "the zone is %s", name),
+                         "time-zone", name);
 }
 
-static void report_local_times(struct tsm_csv_time_sample *s)
+static void ask_zone(struct tsm_csv_time_sample *s, const struct statement *found)
 {
-    const struct tsm_csv_table *t = s->t;
+    const struct tsm_csv_meaning *m = &found->meaning;
+    offer_zone(s, m->first.name ? m->first.name : "Local");
+    offer_zone(s, m->second.name ? m->second.name : "UTC");
+    tsm_csv_question(&s->csv->questions, "the file has '%.*s', which %s",
+                     TSM_CSV_SHOWN(found->text),
+                     !m->first.name            ? "names no known zone"
+                     : found->weight == STATED ? "may mean several zones"
+                                               : "may be its zone");
+}
+
+/* A name such as "Local time" says that the zone need not be UTC. */
+static struct statement as_local(const struct tsm_csv_table *t)
+{
     struct tsm_str name = t->columns[t->nparts ? t->parts[t->nparts - 1] : t->time].name;
     name = tsm_csv_is_local(name) ? name : t->columns[t->time].name;
-    if (tsm_csv_is_local(name))
-        tsm_csv_tell(
-            s->csv, TSM_CSV_HINT, 0,
-            "times in '%.*s' are taken for UTC unless they have an offset; give --time-zone",
-            TSM_CSV_SHOWN(name));
+    return (struct statement){.weight = tsm_csv_is_local(name) ? MENTIONED : UNSAID, .text = name};
+}
+
+/* A time in the hour that clocks skip shows that the rows do not follow the zone's summer time. */
+static void check_skipped_hour(struct tsm_csv_time_sample *s, struct tsm_csv_texts times)
+{
+    const struct tsm_csv_time *how = &s->t->times;
+    int64_t time, later, from, to;
+    const char *cause;
+    for (size_t i = 0; i < times.n; i++) {
+        if (tsm_csv_time(how, times.text[i], &time, &later, &cause) || later != TSM_CSV_SKIPPED)
+            continue;
+        const int32_t winter = tsm_zone_lookup(how->zone.rules, (time - TSM_DAY) / TSM_SEC, &from,
+                                               &to);
+        if (winter)
+            offer_zone(s, tsm_arena_printf(&s->arena, "%c%02d:%02d", winter < 0 ? '-' : '+',
+                                           abs(winter) / 3600, abs(winter) / 60 % 60));
+        offer_zone(s, "UTC");
+        tsm_csv_question(&s->csv->questions, "%.*s does not exist in %s, as clocks are put forward",
+                         TSM_CSV_SHOWN(times.text[i]), how->zone.name);
+        return;
+    }
 }
 
 /* Whether some time needs a zone. *unclear: the first one names a zone that tells too little. */
@@ -326,37 +351,37 @@ static bool scan_times(const struct tsm_csv_time *how, struct tsm_csv_texts time
     return open;
 }
 
-int tsm_csv_decide_zone(struct tsm_csv_time_sample *s, struct tsm_csv_texts times,
-                        struct tsm_err *err)
+static void find_zone(struct tsm_csv_time_sample *s, struct tsm_csv_texts times)
 {
     struct tsm_csv_table *t = s->t;
     struct statement in_cell = {0};
     bool clocks = false;
     if (t->times.zone.name || t->zone_column != TSM_CSV_NO_COLUMN ||
         !scan_times(&t->times, times, &clocks, &in_cell))
-        return TSM_OK;
+        return;
     struct statement found = at_columns(s);
     if (found.weight < STATED && clocks && !is_own_sheet(s)) {
         struct statement other = in_columns(s);
         found = other.weight > found.weight ? other : found;
     }
     if (t->zone_column != TSM_CSV_NO_COLUMN)
-        return TSM_OK;
+        return;
     if (found.weight < STATED) {
         struct statement other = above_header(s);
         found = other.weight > found.weight ? other : found;
     }
     found = in_cell.weight > found.weight ? in_cell : found;
+    found = found.weight ? found : as_local(t);
     const struct tsm_csv_meaning *m = &found.meaning;
     if (found.weight == STATED && m->first.name && (!m->second.name || meanings_agree(s, times, m)))
         t->times.zone = m->first;
     else if (found.weight && clocks)
-        return require_zone_option(s, &found, err);
-    else if (clocks)
-        report_local_times(s);
-    if (!tsm_csv_zone_is_utc(&t->times.zone))
-        tsm_csv_tell(s->csv, TSM_CSV_HINT, 0,
-                     "the file has '%.*s', so its times are read with --time-zone %s",
-                     TSM_CSV_SHOWN(found.text), m->first.name);
-    return TSM_OK;
+        ask_zone(s, &found);
+}
+
+void tsm_csv_decide_zone(struct tsm_csv_time_sample *s, struct tsm_csv_texts times)
+{
+    find_zone(s, times);
+    if (s->t->times.zone.rules && s->t->zone_column == TSM_CSV_NO_COLUMN)
+        check_skipped_hour(s, times);
 }

@@ -124,12 +124,14 @@ def load_csv(w, rng):
         given = []
     place = ["-d", w.site.dir, "-b", key.db, "-p", key.rp]
     command = "tsm-ingest", *place, *given, "--measurement", name, path
-    stored = w.model.points.get(key._replace(field="s"))
-    first = w.machine.run(*command, ok=(0,) if stored is None else (0, 2))
-    if first.returncode:  # The row looks like that of another station.
-        expect("stored ones with another 's'" in first.err, "a load is refused", first.err)
+    row = parse(f'{key.series} s="grüße",i={n}i {key.time}\n', key.db, key.rp)
+    clashes = any(w.model.points.get(k, value) != value for k, value in row.items())
+    first = w.machine.run(*command, ok=(2,) if clashes else (0,))
+    if clashes:
+        expect("--duplicates last" in first.err, "a load is refused", first.err)
         w.machine.run(*command, "--duplicates", "last")
-    w.model.points |= parse(f'{key.series} s="grüße",i={n}i {key.time}\n', key.db, key.rp)
+    w.machine.run(*command)  # An equal row may be loaded again.
+    w.model.points |= row
     return True
 
 
@@ -150,8 +152,27 @@ def load_json_files(w, rng):
         path.write_text(json.dumps(rows, indent=2) if array else "\n".join(map(json.dumps, rows)))
         lines += "".join(f"{escaped},host={path.stem} i={r['i']}i {r['time']}\n" for r in rows)
     place = "-d", w.site.dir, "-b", key.db, "-p", key.rp, "--measurement", name
-    w.machine.run("tsm-ingest", *place, "--precision", "ns", "--file-tag", "host", *paths)
+    given = "--precision", "ns", "--file-tag", "host", "--duplicates", "last"
+    w.machine.run("tsm-ingest", *place, *given, *paths)
     w.model.points |= parse(lines, key.db, key.rp)
+    return True
+
+
+@operation(POINTS, modern=True)
+def load_payments(w, rng):
+    """A list with equal rows is loaded, and again after it has grown. Each row counts once."""
+    db, rp, *_ = key = some_key(w, rng)
+    amounts = [rng.choice(("3.5", "7.25")) for _ in range(4)]
+    path = w.machine.path("pay").with_suffix(".csv")
+    place = "-d", w.site.dir, "-b", db, "-p", rp, "--measurement", "pay", "--precision", "ns"
+    for n in (2, 4):
+        path.write_text("time,amount\n" + "".join(f"{key.time},{a}\n" for a in amounts[:n]))
+        w.machine.run("tsm-ingest", *place, path, ok=(2,))
+        w.machine.run("tsm-ingest", *place, "--duplicates", "keep", path)
+    answer = w.site.query(f'SELECT count(amount), sum(amount) FROM "{rp}".pay', db)
+    total = [len(amounts), sum(map(float, amounts))]
+    expect(answer[0][0]["values"][0][1:] == total, f"the payments are not {total}", str(answer))
+    w.site.query("DROP MEASUREMENT pay", db)
     return True
 
 

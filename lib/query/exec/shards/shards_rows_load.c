@@ -536,7 +536,7 @@ static int compare_tags(const void *x, const void *y, void *ctx)
 }
 
 /* If the inputs differ in their tags, these decide the order. Returns the inputs in this order;
- * else NULL. */
+ * else NULL. The numbered rows of a text file keep the order of their series. */
 static uint32_t *rank_inputs(const struct ties *ties)
 {
     const struct tsm_raw_segment *seg = ties->seg;
@@ -544,7 +544,9 @@ static uint32_t *rank_inputs(const struct ties *ties)
     for (k.prefix = 0; k.prefix < ties->prefix; k.prefix++)
         if (k.r->shape->aux[k.prefix].type != TSM_DATA_TAG)
             break;
-    if (k.prefix == 0)
+    const bool numbered = seg->inputs[0].unit->numbered;
+    k.prefix = numbered ? 0 : k.prefix;
+    if (k.prefix == 0 && !numbered)
         return NULL;
     uint32_t *rank = tsm_realloc_array(NULL, seg->ninputs, sizeof *rank);
     for (size_t i = 0; i < seg->ninputs; i++) {
@@ -558,7 +560,7 @@ static uint32_t *rank_inputs(const struct ties *ties)
         }
     }
     bool sorted = true;
-    for (size_t i = 1; i < seg->ninputs && sorted; i++)
+    for (size_t i = 1; i < seg->ninputs && sorted && !numbered; i++)
         sorted = compare_tags(&rank[i - 1], &rank[i], &k) < 0;
     if (!sorted)
         qsort_r(rank, seg->ninputs, sizeof *rank, compare_tags, &k);

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "influxql/sql_form.h"
 #include "query/exec/formulas.h"
+#include "query/exec/source.h"
 #include "query/exec/window.h"
 #include "query/expr/functions.h"
 #include "query/expr/mixed.h"
@@ -201,6 +202,7 @@ static bool make_shape(struct tsm_run *f, const struct tsm_run *r)
                                    .condition = k.b->shape->condition};
     f->formulas = tsm_arena_calloc(a, sizeof *f->formulas);
     f->formulas->of_call = tsm_arena_calloc(a, ncalls * sizeof *f->formulas->of_call);
+    f->formulas->by_row = r->q->opt->source && r->q->opt->source->by_row;
     f->keys = tsm_arena_alloc(a, (r->nkeys + k.b->nkeys + 1) * sizeof *f->keys);
     add_keys(&k, r);
     add_keys(&k, k.b);
