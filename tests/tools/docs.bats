@@ -166,18 +166,23 @@ start_group() {
 
 @test "docs/loading.md: the JSON example stores the point that the page shows" {
     local point
-    open_page loading.md ': sh: JSON:'
+    open_page loading.md ': sh: (JSON|Documents and API answers):'
     follow
     point=$(tsm-query -b home -f line 'SELECT * FROM climate GROUP BY *')
     grep -F "stores \`$point\`" "$root/docs/loading.md"
+    point=$(tsm-query -b home -f line 'SELECT sum(rain) FROM weather GROUP BY *')
+    [ "$point" = 'weather,station=007 sum=2.5 0' ]
 }
 
 @test "docs/loading.md: line protocol and CSV" {
     alone
-    open_page loading.md ': sh: (Line protocol|CSV):'
+    open_page loading.md ': sh: (Line protocol|CSV|Rows of the same time|Ambiguous files):'
     follow
     [ "$(tsm-query -f line 'SELECT sum(flow) FROM pump')" = 'pump sum=9.5 0' ]
-    [ "$(tsm-inspect export -b home)" = 'air,room=hall co2=410.5 1710486000000000000' ]
+    tsm-inspect export -b home | grep -Fx 'air,room=hall co2=410.5 1710486000000000000'
+    [ "$(tsm-query -b home -f line 'SELECT sum(amount) FROM pay')" = 'pay sum=7 0' ]
+    run -2 tsm-ingest -b home meter.csv
+    [[ $(<"$root/docs/loading.md") == *$'```text\n'"$output"$'\n```'* ]]
 }
 
 @test "docs/replication.md: start, failover, replace, remove, recover" {
