@@ -84,7 +84,8 @@ struct tsm_csv_arguments {
      "csv, jsonl: words for a missing value, besides NaN, N/A, NULL and the like", \
      NULL, NULL, &(a)->null}, \
     {0, "units", TSM_OPT_NAMES, "NAMES", \
-     "csv: units in the cells of some fields, each as NAME:UNIT", NULL, NULL, &(a)->units}, \
+     "csv, jsonl: units in the cells of some fields, each as NAME:UNIT", NULL, NULL, \
+     &(a)->units}, \
     {0, "separator", TSM_OPT_STRING, "CHAR", "csv: character between cells, tab, or blanks", NULL, \
      NULL, &(a)->separator}, \
     {0, "trim", TSM_OPT_CHOICE, "WHEN", "csv: remove the blanks around text", "yes no", NULL, \
@@ -103,9 +104,10 @@ struct tsm_csv_arguments {
     {0, "line-end", TSM_OPT_CHOICE, "NAME", "line ending; lf includes CR LF", "lf cr", NULL, \
      &(a)->line_end}
 #define TSM_HEADINGS_INPUT \
-    {"columns of CSV and JSON", "rows measurement* tags file-tag duplicates fields types null"}, \
+    {"columns of CSV and JSON", \
+     "rows measurement* tags file-tag duplicates fields types null units"}, \
     {"times in CSV and JSON", "time time-* date-order first-year"}, \
-    {"layout of CSV", "decimal negative units separator trim skip *-rows columns"}
+    {"layout of CSV", "decimal negative separator trim skip *-rows columns"}
 /* clang-format on */
 
 /* Validates the input options in a, and sets the format, timestamp unit and CSV settings of `load`,

@@ -55,7 +55,7 @@ static int offer_encodings(struct tsm_buf *text, const char *failed, struct tsm_
     for (size_t i = 0; i < sizeof choices / sizeof *choices; i++)
         if (!failed || strcasecmp(failed, choices[i][0]) != 0)
             tsm_csv_add_option_choice(text, choices[i][1], "encoding", tsm_str_of(choices[i][0]));
-    tsm_csv_add_detail(text, "iconv -l lists other encodings, such as UTF-16BE. Export a binary "
+    tsm_csv_add_detail(text, "iconv -l lists other encodings, such as GB18030. Export a binary "
                              "file as CSV or JSON.");
     tsm_err_set(err, TSM_EUSAGE, "%s", tsm_buf_cstr(text));
     tsm_buf_release(text);

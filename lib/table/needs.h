@@ -34,7 +34,13 @@ struct tsm_csv_needs {
 };
 
 /* Returns the uses of a column, or 0 if it is not listed. `needs` may be NULL. */
-unsigned tsm_csv_uses(const struct tsm_csv_needs *needs, struct tsm_str name);
+static inline unsigned tsm_csv_uses(const struct tsm_csv_needs *needs, struct tsm_str name)
+{
+    for (size_t i = 0; needs && i < needs->n; i++)
+        if (tsm_str_eq(needs->columns[i].name, name))
+            return needs->columns[i].uses;
+    return 0;
+}
 
 /* Whether the cells of a field must be read. */
 static inline bool tsm_csv_is_needed(const struct tsm_csv_needs *needs, struct tsm_str name)

@@ -320,7 +320,8 @@ static void add_proofs(const struct tsm_csv *csv, struct tsm_buf *out)
     if (t->times.order && !opt->times.order)
         add_word(out, "date-order", tsm_csv_order_name(t->times.order));
     add_word(out, "time-zone", opt->times.zone.name ? NULL : t->times.zone.name);
-    if (!opt->decimal && csv->comma_seen != csv->point_seen && t->shape.separator != ',')
+    if (!opt->decimal && csv->comma_seen != csv->point_seen &&
+        (csv->comma_seen || t->shape.separator != ','))
         add_word(out, "decimal", csv->comma_seen ? "," : ".");
     if (!opt->units.n)
         add_units(csv, out, &list);

@@ -139,7 +139,8 @@ static void settle_times(struct tsm_csv *csv, struct tsm_csv_part *part)
         points[i].time = csv->arrival;
     }
     for (size_t i = 0; i < n; i++)
-        tsm_csv_settle_local_time(csv, &points[notes[i].point], notes[i].later);
+        if ((csv->in_hour = notes[i].later > 0))
+            tsm_csv_hour_settle(&csv->hour, &points[notes[i].point], notes[i].later);
     if (part->points->n && (!n || notes[n - 1].point + 1 < part->points->n))
         csv->in_hour = false;
 }

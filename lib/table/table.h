@@ -293,11 +293,6 @@ unsigned tsm_csv_null_bit(const struct tsm_csv *csv, struct tsm_str cell);
 /* Appends the usual words that were met, separated by commas. */
 void tsm_csv_nulls_seen(const struct tsm_csv *csv, struct tsm_buf *out);
 
-/* ---- hour.c ---- */
-
-/* Handles a local time that a clock change repeats. `later` is from tsm_csv_time(). */
-void tsm_csv_settle_local_time(struct tsm_csv *csv, struct tsm_point *p, int64_t later);
-
 /* ---- rows.c ---- */
 
 /* Parses non-empty text as a number or boolean of f->type. */

@@ -438,3 +438,27 @@ END
         [ -z "$output" ]
     done
 }
+
+@test "a stored field keeps its type in a later shard, and rejects the cells of another" {
+    local pair
+    for pair in '1.5 NL62' '1.5 <0.1' '1.5 true' 'true maybe' 'true 3.5' '1i 1.5' '1u -1'; do
+        table "time,v\n@,${pair% *}\n"
+        printf 'time,v\n2024-06-01,%s\n' "${pair#* }" >m.csv
+        run -3 tsm-ingest m.csv
+        [ "$(points | wc -l)" -eq 1 ]
+    done
+    table 'time,v,s\n@,1i,x\n'
+    printf 'time,v,s\n2024-06-01,2.0,true\n' >m.csv
+    run tsm-ingest m.csv
+    gave 0 's="x",v=1i s="true",v=2i'
+}
+
+@test "leading zeros are not lost in a stored field, or after the sample" {
+    table 'time,zip\n@,12345\n'
+    printf 'time,zip\n2024-06-01,01234\n' >m.csv
+    run -2 tsm-ingest m.csv
+    eval "$(choice 1)"
+    { echo timestamp,v && seq -f %.0f,0.5 1600000000 1600050000 && echo 1600050001,007; } >n.csv
+    run -3 tsm-ingest --memory 32M n.csv
+    [[ $output == *'would lose the leading zeros; give --types v:float'* ]]
+}

@@ -241,3 +241,11 @@ slowly() {
     tsm-ingest -f csv x.jsonl
     has /./ 'x.jsonl v=1.5'
 }
+
+@test "--units reads the numbers in texts, and leaves out what is ambiguous or has another unit" {
+    # shellcheck disable=SC2016 # these are dollars
+    objects '"p":"1.2 kW","net":"$1,070.50"' '"p":5,"net":"-$2"' '"p":"3 V"' '"p":"1,200 W"'
+    run -3 tsm-ingest --units 'p:W,net:$' m.jsonl
+    [[ $output == *'2 lines were rejected'* ]]
+    has m 'm net=1070.5,p=1200' 'm net=-2,p=5'
+}

@@ -40,7 +40,7 @@ def write(rng, stem, rows):
                     '"' + c.replace('"', '""') + '"' if c and (quotes or "," in c or '"' in c)
                     else c for c in cells) + end)
             else:
-                members = {n: c for n, c in zip(names, row) if c is not None or quotes}
+                members = {n: c for n, c in zip(names, row, strict=True) if c is not None or quotes}
                 out.write(json.dumps(members, ensure_ascii=rng.random() < 0.1) + end)
     return path
 
@@ -77,10 +77,10 @@ def check_refusals(rng):
         after, own, clash = dict(model), {}, False
         for t, room, *values in rows:
             old, mine = after.get((t, room), (None,) * 3), own.get((t, room), (None,) * 3)
-            clash |= any(x is not None and y is not None and x != y for x, y in zip(old, values))
-            clash |= all(y is None or x == y for x, y in zip(mine, values))
-            after[t, room] = tuple(x if y is None else y for x, y in zip(old, values))
-            own[t, room] = tuple(x if y is None else y for x, y in zip(mine, values))
+            clash |= any(None not in (x, y) and x != y for x, y in zip(old, values, strict=True))
+            clash |= all(y is None or x == y for x, y in zip(mine, values, strict=True))
+            after[t, room] = tuple(x if y is None else y for x, y in zip(old, values, strict=True))
+            own[t, room] = tuple(x if y is None else y for x, y in zip(mine, values, strict=True))
         status, _, said = ingest(write(rng, "m", rows))
         assert status == (2 if clash else 0), said
         model = model if clash else after
@@ -136,7 +136,8 @@ def queries(rng):
         said = run("tsm-query", "-v", "SELECT sum(v) FROM m GROUP BY w", path, env=env)[2]
         assert ("in a temporary database" in said) == (env is engine), said
     raw = series_of(*options, "SELECT v, w, note, room FROM m", path)[0]["values"]
-    assert collections.Counter((t, r, v, w, n) for t, v, w, n, r in raw) == collections.Counter(rows)
+    seen = collections.Counter((t, r, v, w, n) for t, v, w, n, r in raw)
+    assert seen == collections.Counter(rows)
     for _ in range(8):
         source = rng.choice(["m", "m", "m", "(SELECT * FROM m)"])
         text = f"SELECT {rng.choice(CALLS)} FROM {source}"

@@ -12,6 +12,15 @@
 /* Bits of a name: 1 << type for each type that it has as a field, and this one. */
 enum { TSM_CSV_KNOWN_TAG = 1 << TSM_TYPES };
 
+/* A stored field keeps its type. It may have several, in different shards. */
+static inline enum tsm_type tsm_csv_known_type(enum tsm_type written, unsigned known)
+{
+    for (enum tsm_type t = TSM_FLOAT; t < TSM_TYPES && !(known >> written & 1); t++)
+        if (known >> t & 1)
+            return t;
+    return written;
+}
+
 /* A range of times that includes both ends. It is empty unless `any` is true. */
 struct tsm_csv_period {
     bool any;

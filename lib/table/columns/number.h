@@ -9,6 +9,7 @@
 #define TSM_TABLE_COLUMNS_NUMBER_H
 
 #include "base/num.h"
+#include "table/text.h"
 
 enum tsm_csv_number_form {
     TSM_CSV_NO_NUMBER,
@@ -34,5 +35,15 @@ enum tsm_csv_number_form tsm_csv_number_form(struct tsm_str s);
 bool tsm_csv_loses_digits(struct tsm_str plain, double v);
 /* Without a fraction of zeros: 3.0 is 3. */
 struct tsm_str tsm_csv_whole_part(struct tsm_str plain);
+
+/* Whether a plain whole number may be a code, as 007 is. */
+static inline bool tsm_csv_is_padded(struct tsm_str plain)
+{
+    size_t digits = 0, zeros = 0;
+    for (; plain.n >= 3 && *plain.p == '0' && digits < plain.n; zeros += plain.p[digits++] == '0')
+        if (!tsm_csv_is_digit(plain.p[digits]))
+            return false;
+    return zeros < digits;
+}
 
 #endif

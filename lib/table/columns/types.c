@@ -120,7 +120,7 @@ static bool count_number(struct tsm_csv_tally *n, struct tsm_str cell)
     n->fractions[1] += form == TSM_CSV_EITHER_COMMA || (fraction && form != TSM_CSV_EITHER_POINT);
     if (!marked)
         count_whole(n, plain, v);
-    if (!marked && plain.n >= 3 && plain.p[0] == '0' && v != 0)
+    if (tsm_csv_is_padded(plain))
         n->zeros = cell;
     bool full = plain.n == 3 * (size_t)number.groups + 3;
     n->lists += !marked && number.groups &&
@@ -297,14 +297,11 @@ static void decide_marks(const struct tsm_csv *csv, struct tsm_csv_kind *k)
 static enum tsm_type type_of_numbers(const struct tsm_csv_kind *k)
 {
     const struct tsm_csv_tally *n = k->tally;
-    bool whole = !n->fractions[k->point_by == ','] &&
-                 !(k->comma_by == ',' && n->forms[TSM_CSV_EITHER_COMMA]);
-    bool unmarked = whole && !n->marked;
+    const bool unmarked = !n->marked && !n->fractions[k->point_by == ','] &&
+                          !(k->comma_by == ',' && n->forms[TSM_CSV_EITHER_COMMA]);
     if (n->integers + n->unsigneds && 2 * (n->integers + n->unsigneds) >= n->numbers)
         return n->integers >= n->unsigneds ? TSM_INTEGER : TSM_UNSIGNED;
-    if (whole && !knows(k, TSM_FLOAT) && knows_numbers(k))
-        return knows(k, TSM_INTEGER) ? TSM_INTEGER : TSM_UNSIGNED;
-    if (!unmarked || !n->lossy || knows_only(k, TSM_FLOAT))
+    if (!unmarked || !n->lossy)
         return TSM_FLOAT;
     return !n->above_integer                    ? TSM_INTEGER
            : !n->above_unsigned && !n->negative ? TSM_UNSIGNED
@@ -316,7 +313,7 @@ static enum tsm_type type_of_others(const struct tsm_csv_kind *k)
     const struct tsm_csv_tally *n = k->tally;
     bool boolean = knows(k, TSM_BOOLEAN) ? n->booleans + n->letters > n->texts + n->numbers
                                          : n->booleans && !n->texts && !n->numbers;
-    return boolean && !knows_only(k, TSM_STRING) ? TSM_BOOLEAN : TSM_STRING;
+    return boolean ? TSM_BOOLEAN : TSM_STRING;
 }
 
 static bool has_amounts(const struct tsm_csv_tally *n)
@@ -405,19 +402,23 @@ static enum doubt find_doubt(const struct tsm_csv *csv, struct tsm_csv_kind *k)
     if (text && fractions && n->numbers < others(n) && n->ntexts <= WORDS &&
         (4 * n->numbers >= others(n) || fractions >= 5))
         return doubt(n, NULLS, n->text[0]);
-    if (!text && fresh && n->zeros.n)
+    if (!text && !k->given && n->zeros.n)
         return doubt(n, ZEROS, n->zeros);
     return !text && fresh && n->sentinel.n ? doubt(n, NULLS, n->sentinel) : NO_DOUBT;
 }
 
-/* After the sample nothing can be asked, so a field must reject the cells that are in doubt. */
+/* After the sample nothing can be asked, so a field must reject the cells that are in doubt. A
+ * stored field rejects those of another type. */
 static void settle_doubt(const struct tsm_csv *csv, struct tsm_csv_kind *k, bool may_ask)
 {
     const enum doubt found = find_doubt(csv, k);
-    if (!may_ask && found && found != STRINGS && k->type == TSM_STRING && matters(csv, k)) {
+    const enum tsm_type seen = k->type;
+    if (!may_ask && found && found != STRINGS && seen == TSM_STRING && matters(csv, k))
         k->type = TSM_FLOAT;
+    if (!(may_ask && found) && matters(csv, k))
+        k->type = tsm_csv_known_type(k->type, k->known);
+    if (!tsm_type_is_number(seen) && tsm_type_is_number(k->type))
         decide_marks(csv, k);
-    }
 }
 
 /* A string field that was decided by a part of the input may turn out to be wrong. */

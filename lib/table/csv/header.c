@@ -71,15 +71,15 @@ static size_t find_gap(struct tsm_csv_table *t, const struct tsm_str *names, str
     if (!cells || n != t->ncolumns + 1 || !cells[n - 1].n ||
         (i + 1 < t->ncolumns && tsm_csv_time_name(names[i + 1])))
         return TSM_CSV_NO_COLUMN;
-    enum tsm_csv_time_form here = tsm_csv_time_form(cells[i], NULL);
-    enum tsm_csv_time_form next = tsm_csv_time_form(cells[i + 1], NULL);
+    enum tsm_csv_time_form here = tsm_csv_time_form(cells[i]);
+    enum tsm_csv_time_form next = tsm_csv_time_form(cells[i + 1]);
     if (here == TSM_CSV_DATE && next == TSM_CSV_CLOCK) {
         bool clock = tsm_csv_is_word(names[i], "time");
         *name = clock ? TSM_STR("Date") : TSM_STR("Time");
         return i + !clock;
     }
     const bool quoted = row.p[0] == '"',
-               number = tsm_csv_time_form(cells[0], NULL) == TSM_CSV_TIME_NUMBER;
+               number = tsm_csv_time_form(cells[0]) == TSM_CSV_TIME_NUMBER;
     const bool named = i ? quoted && number : !here || (number && cells[0].n < 8);
     if (rows.n && !(quoted && tsm_str_eq(cells[0], TSM_STR("1")))) /* one row may be damaged */
         tsm_csv_split_all(&t->shape, tsm_csv_take_record(&t->shape, &rows, &lines), true, &t->arena,

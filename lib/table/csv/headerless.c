@@ -80,10 +80,10 @@ void tsm_csv_suggest_time(const struct tsm_str *a, const struct tsm_str *b, size
         names[0] = count_parts(a, b, n, CALENDAR) ? "year" : NULL;
         return;
     }
-    bool day = at != number && tsm_csv_time_form(a[at], NULL) != TSM_CSV_INSTANT;
+    bool day = at != number && tsm_csv_time_form(a[at]) != TSM_CSV_INSTANT;
     names[at] = day ? "date" : "timestamp";
     if (day && at + 2 < n &&
-        (tsm_csv_time_form(a[at + 1], NULL) == TSM_CSV_CLOCK ||
+        (tsm_csv_time_form(a[at + 1]) == TSM_CSV_CLOCK ||
          (tsm_str_eq(a[at], b[at]) && a[at + 1].n == 4 && is_between(a[at + 1], 0, 2400))))
         names[at + 1] = "time";
 }

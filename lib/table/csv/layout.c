@@ -107,7 +107,7 @@ static bool look_at(const struct survey *s, struct tsm_str record, struct look *
     l->date = l->number = l->name = TSM_CSV_NO_COLUMN;
     l->comment = record.n && record.p[0] == '#';
     for (size_t i = l->width; i-- > 0;) {
-        enum tsm_csv_time_form form = tsm_csv_time_form(cells[i], NULL);
+        enum tsm_csv_time_form form = tsm_csv_time_form(cells[i]);
         if (tsm_csv_trim(cells[i]).n == 0)
             continue;
         l->filled = l->filled ? l->filled : i + 1;
@@ -644,7 +644,7 @@ static void check_for_dates(struct survey *s, struct tsm_str text)
     }
     for (size_t i = 0; cells[0] && cells[1] && i < n[0] && i < n[1] && !is_timed(l); i++) {
         const struct tsm_str cell = tsm_csv_trim(cells[0][i]);
-        if (tsm_csv_time_form(cell, NULL) || tsm_csv_number_form(cell) ||
+        if (tsm_csv_time_form(cell) || tsm_csv_number_form(cell) ||
             !tsm_csv_share_format(cell, tsm_csv_trim(cells[1][i])))
             continue;
         l->date = i;

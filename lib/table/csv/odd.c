@@ -58,7 +58,7 @@ static enum tsm_csv_odd line_kind(const struct tsm_csv_table *t, size_t column, 
     for (size_t i = 0; i < n; i++) {
         timed |= (column == TSM_CSV_NO_COLUMN || i == column)
                      ? tsm_csv_resembles_time(cells[i])
-                     : tsm_csv_time_form(cells[i], NULL) >= TSM_CSV_DATE;
+                     : tsm_csv_time_form(cells[i]) >= TSM_CSV_DATE;
         numbers += tsm_csv_number_form(cells[i]) != TSM_CSV_NO_NUMBER;
         filled += cells[i].n > 0;
     }
@@ -138,7 +138,7 @@ static bool is_further_header(const struct tsm_csv_table *t, struct tsm_str reco
     bool named = false, values = false;
     for (size_t i = 0; cells && i < n && !values; i++) {
         named |= tsm_csv_time_name(cells[i]) == TSM_CSV_NAMES_TIME;
-        values = tsm_csv_time_form(cells[i], NULL) != TSM_CSV_NO_TIME;
+        values = tsm_csv_time_form(cells[i]) != TSM_CSV_NO_TIME;
     }
     tsm_arena_release(&arena);
     return tsm_csv_is_annotation(record) || (named && !values);

@@ -189,12 +189,15 @@ bool tsm_csv_read_plain(struct tsm_str s, struct tsm_field *f)
 static enum reading check_digits(struct parsing *p, const struct tsm_csv_kind *k,
                                  struct tsm_str plain, const struct tsm_field *f)
 {
-    if (plain.n < 16 || f->type != TSM_FLOAT || k->given ||
-        !tsm_csv_loses_digits(plain, f->value.f))
+    const bool padded = tsm_csv_is_padded(plain) && tsm_type_is_number(f->type) && !p->t->maker;
+    if (k->given || (!padded && (plain.n < 16 || f->type != TSM_FLOAT ||
+                                 !tsm_csv_loses_digits(plain, f->value.f))))
         return VALUE;
-    tsm_buf_puts(&p->s.cause, "a float would lose digits; give");
-    tsm_csv_add_item(&p->s.cause, "types", p->csv->opt->types, k->name, TSM_STR("float"));
-    fault(p, " to round, or integer: ", plain);
+    tsm_buf_puts(&p->s.cause, padded ? "a number would lose the leading zeros; give"
+                                     : "a float would lose digits; give");
+    tsm_csv_add_item(&p->s.cause, "types", p->csv->opt->types, k->name,
+                     tsm_str_of(tsm_type_name(f->type)));
+    fault(p, padded ? " to drop them: " : " to round, or integer: ", plain);
     return WRONG;
 }
 
@@ -394,7 +397,7 @@ static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *k
         if (c->floats && !cell.n)
             continue;
         if (c->floats && cell.n <= longest && !(c->floats->unmarked && tsm_csv_has_mark(cell)) &&
-            tsm_parse_float(cell, &f->value.f)) {
+            !tsm_csv_is_padded(cell) && tsm_parse_float(cell, &f->value.f)) {
             f->name = c->floats->name;
             f++->type = TSM_FLOAT;
             continue;

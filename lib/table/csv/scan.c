@@ -76,7 +76,7 @@ static bool lacks_unit(const struct tsm_csv_scan *s)
 {
     return s->time < 365 * TSM_DAY && s->time > -365 * TSM_DAY && !s->table->takes_1970 &&
            (s->time || !s->table->takes_zero) &&
-           tsm_csv_time_form(s->time_text, NULL) == TSM_CSV_TIME_NUMBER;
+           tsm_csv_time_form(s->time_text) == TSM_CSV_TIME_NUMBER;
 }
 
 bool tsm_csv_scan_time(struct tsm_csv_scan *s)
@@ -100,7 +100,7 @@ bool tsm_csv_scan_time(struct tsm_csv_scan *s)
         s->time_text = tsm_buf_view(&s->text);
     }
     if (!t->times_known)
-        return tsm_csv_time_form(s->time_text, NULL) != TSM_CSV_NO_TIME;
+        return tsm_csv_time_form(s->time_text) != TSM_CSV_NO_TIME;
     if (s->nlast_time && tsm_str_eq(s->time_text, tsm_str(s->last_time, s->nlast_time)))
         return true;
     s->nlast_time = 0;

@@ -43,7 +43,7 @@ static struct tsm_str lone_clock(const struct walk *w, node row)
             (tsm_json_is_year(text) && tsm_csv_time_name(c.key) && !hour))
             return TSM_STR("");
         if (clock && !key.n &&
-            ((is_index(text) && text.n <= 4) || tsm_csv_time_form(text, NULL) == TSM_CSV_CLOCK))
+            ((is_index(text) && text.n <= 4) || tsm_csv_time_form(text) == TSM_CSV_CLOCK))
             key = c.key;
     }
     return key;
@@ -130,7 +130,7 @@ static bool may_name_series(const struct walk *w, struct tsm_str key, node n)
     const bool fit = tsm_csv_has_word(key, KINDS " dataset")
                          ? !tsm_csv_has_word(key, "key token secret")
                          : w->nlabels < LABELS / 4 && !tsm_csv_has_word(n.key, OF_DOWNLOAD) &&
-                               !tsm_csv_time_form(n.text, NULL) && n.text.p != w->zone.text.p;
+                               !tsm_csv_time_form(n.text) && n.text.p != w->zone.text.p;
     return n.kind == '"' && fit && !tsm_json_is_time(n.text) &&
            !tsm_csv_is_among(n.text, TSM_STR("Feature FeatureCollection Point Polygon"), ' ');
 }
@@ -166,7 +166,7 @@ static void add_labels(struct walk *w, node n, struct tsm_str prefix, bool repea
     if (n.kind == '"' && tsm_csv_has_word(key, "timezone zone tz") &&
         memchr(n.text.p, '/', n.text.n))
         w->zone = n;
-    if (tsm_csv_time_form(n.text, NULL) == TSM_CSV_DATE &&
+    if (tsm_csv_time_form(n.text) == TSM_CSV_DATE &&
         tsm_csv_time_name(n.key) >= tsm_csv_time_name(w->day))
         w->day = n.key;
     const bool coordinate = is_index(key) && tsm_csv_has_word(prefix, "coordinates");
@@ -286,7 +286,7 @@ static void write_tables(struct walk *w, node n, node parent, size_t depth, bool
         if (any)
             w->labels[w->nlabels++] = (struct label){
                 {.kind = '"', .key = TSM_STR("table"), .text = c.key}, true};
-        if (any && tsm_csv_time_form(c.key, NULL) == TSM_CSV_DATE)
+        if (any && tsm_csv_time_form(c.key) == TSM_CSV_DATE)
             w->day = TSM_STR("table");
         if (n.kind == '[' ? is_nested(c) : leads_on(p, depth, c))
             write_tables(w, c, n, depth + (n.kind == '{'), repeated || any || n.kind == '[');

@@ -261,7 +261,7 @@ static bool follow(const struct tsm_jsonl_plans *plans, const struct plan *p, st
     return true;
 }
 
-/* Takes the first line off the text. Returns true if it has become a point-> */
+/* Takes the first line off the text. Returns true if it has become a point. */
 static bool convert(const struct tsm_jsonl_plans *plans, struct reader *r, struct tsm_str *text,
                     uint32_t line, struct tsm_points *out)
 {

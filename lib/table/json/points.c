@@ -5,6 +5,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "table/columns/number.h"
+#include "table/columns/unit.h"
 #include "table/json/json.h"
 #include "table/json/plan.h"
 #include "table/needs.h"
@@ -15,8 +16,9 @@
 /* What the options say about a key. */
 struct rule {
     struct tsm_str name;
-    enum tsm_csv_role role; /* TSM_CSV_FREE if only --types names the key */
+    enum tsm_csv_role role; /* TSM_CSV_FREE if only --types or --units names the key */
     enum tsm_type type;
+    struct tsm_str unit;
     bool used;
 };
 
@@ -82,18 +84,24 @@ static struct rule *find_rule(const struct tsm_jsonl *j, struct tsm_str name)
     return at == TSM_MAP_NONE ? NULL : &j->rules[at];
 }
 
+static struct rule *add_rule(struct tsm_jsonl *j, struct tsm_str name, enum tsm_csv_role role,
+                             enum tsm_type type)
+{
+    struct rule *rule = find_rule(j, name);
+    if (!rule) {
+        tsm_map_put(&j->rule_names, name, tsm_hash(name), (uint32_t)j->nrules);
+        TSM_GROW(j->rules, j->nrules + 1, j->caprules);
+        *(rule = &j->rules[j->nrules++]) = (struct rule){.name = name, .role = role};
+    }
+    rule->type = type == TSM_NONE ? rule->type : type;
+    return rule;
+}
+
 static void add_rules(struct tsm_jsonl *j, struct tsm_str list, enum tsm_csv_role role)
 {
     for (struct tsm_str name; tsm_csv_take_name(&list, &j->csv->arena, &name);) {
         const enum tsm_type type = role == TSM_CSV_TAG ? TSM_NONE : tsm_csv_split_type(&name);
-        struct rule *rule = find_rule(j, name);
-        if (rule) {
-            rule->type = type == TSM_NONE ? rule->type : type;
-            continue;
-        }
-        tsm_map_put(&j->rule_names, name, tsm_hash(name), (uint32_t)j->nrules);
-        TSM_GROW(j->rules, j->nrules + 1, j->caprules);
-        j->rules[j->nrules++] = (struct rule){.name = name, .role = role, .type = type};
+        add_rule(j, name, role, type);
     }
 }
 
@@ -266,15 +274,6 @@ static int read_time(struct tsm_jsonl *j, int64_t *time, int64_t *later)
 
 /* ---- tags and fields ---- */
 
-/* A stored field keeps its type. It may have several, in different shards. */
-static enum tsm_type choose_type(enum tsm_type written, unsigned known)
-{
-    for (enum tsm_type t = TSM_FLOAT; t < TSM_TYPES && !(known >> written & 1); t++)
-        if (known >> t & 1)
-            return t;
-    return written;
-}
-
 /* Returns the type that keeps all digits of a number that is too long for a float. */
 static enum tsm_type exact_type(struct tsm_str text)
 {
@@ -282,6 +281,19 @@ static enum tsm_type exact_type(struct tsm_str text)
     return tsm_parse_int(text, &v.i)    ? TSM_INTEGER
            : tsm_parse_uint(text, &v.u) ? TSM_UNSIGNED
                                         : TSM_STRING;
+}
+
+/* Reads a text such as "1.2 kW" in the unit of --units. 1,200 may have a fraction or thousands. */
+static bool read_amount(const struct rule *rule, struct tsm_str text, double *v)
+{
+    struct tsm_csv_amount a;
+    struct tsm_csv_scale scale;
+    struct tsm_csv_plain plain;
+    return rule && rule->unit.n && tsm_csv_amount(text, &a) &&
+           tsm_csv_unit_scale(a.unit, rule->unit, &scale) &&
+           tsm_csv_number_form(tsm_str(a.number, a.n)) != TSM_CSV_EITHER_COMMA &&
+           tsm_csv_plain(tsm_str(a.number, a.n), '.', &plain) &&
+           tsm_csv_scaled(tsm_str(plain.text, plain.n), scale, v);
 }
 
 /* Sets the value of a field that has its name and type. `given`: an option has chosen the type. */
@@ -297,7 +309,7 @@ static int convert(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, bool g
         f->value.s = tsm_arena_str(&j->part->points->arena, m->text);
         return TSM_OK;
     }
-    if (!tsm_jsonl_read_plain(text, f))
+    if (!tsm_jsonl_read_plain(text, f) && !read_amount(find_rule(j, m->name), text, &f->value.f))
         return REJECT(j,
                       "invalid %s in '%.*s': %.*s; --types sets the type of a new field, and "
                       "--null names words for no value",
@@ -382,7 +394,7 @@ static int add_field(struct tsm_jsonl *j, const struct tsm_jsonl_member *m, stru
 {
     struct tsm_points *out = j->part->points;
     struct tsm_field f = {.name = tsm_arena_str(&out->arena, name),
-                          .type = given == TSM_NONE ? choose_type(m->type, known) : given};
+                          .type = given == TSM_NONE ? tsm_csv_known_type(m->type, known) : given};
     struct tsm_jsonl_step *step = &j->steps[m - j->object->members];
     step->action = TSM_JSONL_OPEN;
     if (tsm_jsonl_is_missing(j->csv, m->text, f.type))
@@ -671,6 +683,13 @@ struct tsm_jsonl *tsm_jsonl_new(struct tsm_csv *csv)
     add_rules(j, csv->opt->tags, TSM_CSV_TAG);
     add_rules(j, csv->opt->fields, TSM_CSV_FIELD);
     add_rules(j, csv->opt->types, TSM_CSV_FREE);
+    for (struct tsm_str list = csv->opt->units, name;
+         tsm_csv_take_name(&list, &csv->arena, &name);) {
+        const struct tsm_str unit = tsm_csv_trim(tsm_csv_split_unit(&name));
+        struct rule *rule = add_rule(j, name, TSM_CSV_FREE, TSM_NONE);
+        rule->type = rule->type == TSM_NONE ? TSM_FLOAT : rule->type;
+        rule->unit = rule->type == TSM_FLOAT ? unit : TSM_STR("");
+    }
     return j;
 }
 

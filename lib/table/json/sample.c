@@ -93,16 +93,21 @@ static bool add_columns(struct tsm_csv *csv, struct tsm_csv_table *t,
 }
 
 /* Text that is long or needs escapes is no time, so a hash can stand for it. */
-static void add_row(const struct tsm_csv_table *t, const struct tsm_jsonl_object *o,
-                    struct tsm_buf *rows)
+static void add_rows(const struct tsm_csv_table *t, const struct tsm_jsonl_line *line,
+                     struct tsm_buf *rows)
 {
-    for (size_t i = 0; i < t->ncolumns; i++) {
-        const struct tsm_jsonl_member *m = tsm_jsonl_find(o, t->columns[i].name);
-        if (m && (m->text.n > LONGEST_CELL || strcspn(m->text.p, "\"\r\n") < m->text.n))
-            tsm_buf_printf(rows, "text %" PRIx64, tsm_hash(m->text));
-        else if (m)
-            tsm_buf_printf(rows, "\"%s\"", m->text.p);
-        tsm_buf_byte(rows, i + 1 < t->ncolumns ? ',' : '\n');
+    for (size_t k = 0; k < line->n && rows->len < TABLE_BYTES; k++) {
+        for (size_t i = 0; i < t->ncolumns; i++) {
+            const struct tsm_jsonl_member *m = tsm_jsonl_find(&line->objects[k],
+                                                              t->columns[i].name);
+            if (m && (m->text.n > LONGEST_CELL || strcspn(m->text.p, "\"\r\n") < m->text.n))
+                tsm_buf_printf(rows, "text %" PRIx64, tsm_hash(m->text));
+            else if (m && m->type != TSM_STRING)
+                tsm_buf_str(rows, m->text);
+            else if (m)
+                tsm_buf_printf(rows, "\"%s\"", m->text.p);
+            tsm_buf_byte(rows, i + 1 < t->ncolumns ? ',' : '\n');
+        }
     }
 }
 
@@ -111,20 +116,23 @@ static void fill_table(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_
                        struct tsm_buf *rows)
 {
     struct tsm_jsonl_line line = {0};
+    struct tsm_buf later = {0}; /* the rows since the last new column */
     t->columns = tsm_arena_alloc(&t->arena, 2 * sizeof *t->columns * COLUMNS);
-    for (struct tsm_str rest = lines; rest.n;) {
+    for (struct tsm_str rest = lines; rest.n; add_rows(t, &line, &later)) {
+        const char *start = rest.p;
         tsm_jsonl_parse(&line, tsm_jsonl_take_line(&rest), csv->layout.most, NULL);
         /* The first of equally likely columns becomes the time, so outer keys come first. */
         for (size_t i = 0; i < line.n; i++)
             for (size_t depth = 1; add_columns(csv, t, &line.objects[i], depth);)
                 depth++;
+        lines.n = t->width < t->ncolumns ? (size_t)(start - lines.p) : lines.n;
+        later.len = t->width < t->ncolumns ? 0 : later.len;
+        t->width = t->nneeded = t->ncolumns;
     }
-    t->width = t->nneeded = t->ncolumns;
-    while (lines.n && rows->len < TABLE_BYTES) {
+    for (; lines.n && rows->len < TABLE_BYTES; add_rows(t, &line, rows))
         tsm_jsonl_parse(&line, tsm_jsonl_take_line(&lines), csv->layout.most, NULL);
-        for (size_t i = 0; i < line.n && rows->len < TABLE_BYTES; i++)
-            add_row(t, &line.objects[i], rows);
-    }
+    tsm_buf_add(rows, later.data, rows->len < TABLE_BYTES ? later.len : 0);
+    tsm_buf_release(&later);
     tsm_jsonl_line_release(&line);
 }
 
@@ -159,7 +167,7 @@ int tsm_jsonl_detect(struct tsm_csv *csv, struct tsm_str lines, struct tsm_err *
         rc = tsm_csv_find_time(csv, t, tsm_buf_view(&rows), &cause);
     if (rc != TSM_OK)
         tsm_err_set(err, rc, "%s", cause.msg + (strncmp(cause.msg, "csv: ", 5) == 0 ? 5 : 0));
-    if (rc == TSM_OK && !tsm_csv_lacks_time(t))
+    if (rc == TSM_OK && t->time != TSM_CSV_NO_COLUMN && !t->arrivals)
         adopt_table(csv, t, tsm_buf_view(&rows));
     else
         tsm_csv_table_free(t);

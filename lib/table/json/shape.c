@@ -35,10 +35,10 @@ static bool is_time_at(const struct walk *w, struct tsm_str key, node value)
     const enum tsm_csv_time_name name = tsm_csv_time_name(key);
     if (name == TSM_CSV_NAMES_TIME || tsm_csv_is_word(key, "year") ||
         (tsm_json_is_year(value.text) && tsm_csv_has_word(key, "year years period month")))
-        return digits(value.text) || tsm_csv_time_form(value.text, NULL) != TSM_CSV_NO_TIME;
+        return digits(value.text) || tsm_csv_time_form(value.text) != TSM_CSV_NO_TIME;
     if (name || tsm_csv_has_word(key, "t x times timestamps dates month period"))
         return tsm_json_is_time(value.text);
-    return tsm_csv_time_form(value.text, NULL) >= TSM_CSV_DATE && !tsm_csv_has_word(key, "version");
+    return tsm_csv_time_form(value.text) >= TSM_CSV_DATE && !tsm_csv_has_word(key, "version");
 }
 
 /* As in "time":{"value":T}. */

@@ -30,7 +30,7 @@ bool tsm_jsonl_is_other_time(struct tsm_str name, struct tsm_str text, struct ts
     if (tsm_str_eq(text, chosen) || !tsm_csv_resembles_time(text) ||
         tsm_csv_is_version(name, text, false))
         return false;
-    if (tsm_str_eq(name, TSM_STR("time")) || tsm_csv_time_form(text, NULL) != TSM_CSV_TIME_NUMBER)
+    if (tsm_str_eq(name, TSM_STR("time")) || tsm_csv_time_form(text) != TSM_CSV_TIME_NUMBER)
         return true;
     /* A number counts if it is a nearby time in seconds, or in a unit of 3, 6 or 9 more digits. */
     const size_t digits = strspn(text.p, "0123456789");

@@ -74,7 +74,7 @@ static enum content content_of(const struct tsm_csv_column *c, struct tsm_str ce
         return TIMES; /* in a form that is not recognised; a MAC address is longer */
     /* 1.8.0 is a register rather than a date */
     bool timely = cell.n >= 8 || memchr(cell.p, ':', cell.n);
-    return timely && tsm_csv_time_form(cell, NULL) ? TIMES : LABELS;
+    return timely && tsm_csv_time_form(cell) ? TIMES : LABELS;
 }
 
 static uint64_t series_of(const struct tsm_csv_scan *s)

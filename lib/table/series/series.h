@@ -10,11 +10,6 @@
 
 #include "table/table.h"
 
-static inline bool tsm_csv_lacks_time(const struct tsm_csv_table *t)
-{
-    return t->time == TSM_CSV_NO_COLUMN || t->arrivals;
-}
-
 /* ---- keys.c ---- */
 
 /* Makes tags of the text fields that tell rows of one time apart. If only other fields do so, it

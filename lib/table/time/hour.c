@@ -2,7 +2,6 @@
 #include "table/time/hour.h"
 
 #include "base/alloc.h"
-#include "table/table.h"
 #include "base/banned.h"
 
 void tsm_csv_hour_settle(struct tsm_csv_hour *h, struct tsm_point *p, int64_t later)
@@ -27,11 +26,4 @@ void tsm_csv_hour_release(struct tsm_csv_hour *h)
     tsm_free(h->last);
     tsm_arena_release(&h->keys);
     *h = (struct tsm_csv_hour){0};
-}
-
-void tsm_csv_settle_local_time(struct tsm_csv *csv, struct tsm_point *p, int64_t later)
-{
-    csv->in_hour = later > 0;
-    if (csv->in_hour)
-        tsm_csv_hour_settle(&csv->hour, p, later);
 }

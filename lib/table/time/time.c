@@ -93,7 +93,7 @@ static int take_name(struct cursor *c, const char *const *names, int n)
     struct cursor after = *c;
     struct tsm_str word = take_word(&after);
     for (int i = 0; i < n && word.n >= 3; i++) {
-        if (strncasecmp(word.p, names[i], word.n) == 0) {
+        if ((*word.p | 0x20) == *names[i] && strncasecmp(word.p, names[i], word.n) == 0) {
             *c = after;
             take(c, '.');
             return i + 1;
@@ -127,7 +127,7 @@ static int take_month(struct cursor *c)
     for (int i = 0; i < 2 * 12; i++) { /* English first, which is the commonest */
         for (const char *name = months[i % 12]; name; name = i < 12 ? NULL : strchr(name, ' ')) {
             name += *name == ' ';
-            if (strncasecmp(c->p, name, n) == 0) {
+            if ((*c->p | 0x20) == *name && strncasecmp(c->p, name, n) == 0) {
                 *c = after;
                 take(c, '.');
                 return i % 12 + 1;
@@ -726,33 +726,28 @@ bool tsm_csv_time_in(const struct tsm_csv_time *how, struct tsm_str text, struct
     return tsm_csv_time(&here, text, t, later, cause);
 }
 
-enum tsm_csv_time_form tsm_csv_time_form(struct tsm_str s, bool *range)
+enum tsm_csv_time_form tsm_csv_time_form(struct tsm_str s)
 {
     static const struct tsm_csv_time usual;
     struct tsm_csv_moment m;
     __int128 number;
     s = tsm_csv_trim(s);
-    if (range)
-        *range = false;
     if (s.n == 0 || s.n > LONGEST)
         return TSM_CSV_NO_TIME;
     if (read_number(s, 1, &number))
         return TSM_CSV_TIME_NUMBER;
-    bool one = take_one(&usual, s, &m);
-    if (!one && !(m.orders && take_range(&usual, s, &m)))
+    if (!take_one(&usual, s, &m) && !(m.orders && take_range(&usual, s, &m)))
         return take_only_clock(s, &m) || (tsm_csv_is_digit(s.p[0]) && take_range(NULL, s, &m))
                    ? TSM_CSV_CLOCK
                    : TSM_CSV_NO_TIME;
     if (m.dotted && !(m.orders & TSM_CSV_DMY) && s.n < 8) /* 1.15.20 is rather a version */
         return TSM_CSV_NO_TIME;
-    if (range)
-        *range = !one;
     return m.clocked ? TSM_CSV_INSTANT : TSM_CSV_DATE;
 }
 
 bool tsm_csv_resembles_time(struct tsm_str s)
 {
-    enum tsm_csv_time_form form = tsm_csv_time_form(s, NULL);
+    enum tsm_csv_time_form form = tsm_csv_time_form(s);
     struct cursor c = {s.p, s.p + s.n};
     int digits;
     take_spaces(&c);

@@ -75,8 +75,7 @@ struct tsm_csv_moment {
 /* False: it has no date in any order. Of `how` only the format and the first year count. */
 bool tsm_csv_take_apart(const struct tsm_csv_time *how, struct tsm_str text,
                         struct tsm_csv_moment *m);
-/* *range, unless NULL: the text also has an end. */
-enum tsm_csv_time_form tsm_csv_time_form(struct tsm_str text, bool *range);
+enum tsm_csv_time_form tsm_csv_time_form(struct tsm_str text);
 /* Whether it has a date, or is a number as long as seconds since 1970. */
 bool tsm_csv_resembles_time(struct tsm_str text);
 

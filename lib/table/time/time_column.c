@@ -381,7 +381,7 @@ static void ask_format(struct tsm_csv_time_sample *s, struct tsm_str example)
 {
     struct tsm_csv_questions *q = &s->csv->questions;
     const struct tsm_csv_column *c = &s->t->columns[s->t->time];
-    const bool clock = tsm_csv_time_form(example, NULL) == TSM_CSV_CLOCK;
+    const bool clock = tsm_csv_time_form(example) == TSM_CSV_CLOCK;
     if (clock)
         tsm_csv_offer_parts(s);
     if (!tsm_csv_offers(q))
@@ -428,7 +428,7 @@ static void decide_writing(struct tsm_csv_time_sample *s)
     }
     for (size_t i = 0;
          i < times.n && !t->times.format && 2 * dates <= times.n && 2 * numbers <= times.n; i++) {
-        enum tsm_csv_time_form form = tsm_csv_time_form(times.text[i], NULL);
+        enum tsm_csv_time_form form = tsm_csv_time_form(times.text[i]);
         numbers += form == TSM_CSV_TIME_NUMBER;
         dates += form >= TSM_CSV_DATE;
     }

@@ -22,7 +22,7 @@ static struct numbers scan_numbers(struct tsm_csv_texts texts)
         struct tsm_str text = texts.text[i];
         const char *comma = memchr(text.p, ',', text.n);
         double v;
-        if (tsm_csv_time_form(text, NULL) != TSM_CSV_TIME_NUMBER ||
+        if (tsm_csv_time_form(text) != TSM_CSV_TIME_NUMBER ||
             !tsm_parse_float(tsm_str(text.p, comma ? (size_t)(comma - text.p) : text.n), &v))
             continue;
         w.least = !w.n || v < w.least ? v : w.least;

@@ -254,8 +254,7 @@ static bool may_be_count(const struct tsm_csv_time_sample *s, size_t column, con
 static bool is_season(struct tsm_str cell)
 {
     int64_t year, next;
-    return cell.n == 7 && !tsm_csv_time_form(cell, NULL) &&
-           tsm_parse_int(tsm_str(cell.p, 4), &year) &&
+    return cell.n == 7 && !tsm_csv_time_form(cell) && tsm_parse_int(tsm_str(cell.p, 4), &year) &&
            tsm_parse_int(tsm_str(cell.p + 5, 2), &next) && next == (year + 1) % 100;
 }
 
@@ -477,7 +476,7 @@ static bool add_part(struct tsm_csv_time_sample *s, struct chain *c)
 
 static bool has_halves(struct tsm_csv_time_sample *s, size_t column)
 {
-    return !tsm_csv_time_form(s->all[column].first, NULL) && fits(s, column, "%p", 0);
+    return !tsm_csv_time_form(s->all[column].first) && fits(s, column, "%p", 0);
 }
 
 /* %K reads AM and PM itself. */

@@ -13,14 +13,12 @@ static void note_cell(const struct tsm_csv_table *t, struct tsm_csv_candidate *c
                       struct tsm_str cell)
 {
     struct tsm_csv_moment m;
-    bool range;
     if (cell.n == 0)
         return;
     c->first = c->filled == 0 ? cell : c->first;
     c->second = c->filled <= 1 ? cell : c->second;
     c->filled++;
-    c->forms[tsm_csv_time_form(cell, &range)]++;
-    c->ranges += range;
+    c->forms[tsm_csv_time_form(cell)]++;
     c->resembling += tsm_csv_resembles_time(cell);
     c->formatted += t->times.format && tsm_csv_take_apart(&t->times, cell, &m);
     c->repeats |= tsm_str_eq(cell, c->last);

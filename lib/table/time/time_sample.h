@@ -21,7 +21,7 @@ enum tsm_csv_grain {
 /* These statistics describe one column's cells in the first rows of the sample. */
 struct tsm_csv_candidate {
     size_t forms[TSM_CSV_TIME_FORMS];
-    size_t filled, resembling, formatted, ranges, longest;
+    size_t filled, resembling, formatted, longest;
     bool padded;                        /* true if some number has a leading zero, such as 0930 */
     bool repeats;                       /* true if some cell equals the previous one */
     struct tsm_str first, second, last; /* the first, second and last non-empty cell */

@@ -203,7 +203,7 @@ static struct statement in_prose(struct tsm_csv_zones *zones, struct tsm_str cel
     if (!tsm_csv_zone_find(zones, cell, &found.meaning))
         return found;
     for (size_t i = 2; i + 1 < cell.n; i++)
-        clock |= tsm_csv_time_form(tsm_str(cell.p + i - 2, 4), NULL) == TSM_CSV_CLOCK &&
+        clock |= tsm_csv_time_form(tsm_str(cell.p + i - 2, 4)) == TSM_CSV_CLOCK &&
                  (i < 4 || !memchr(cell.p + i - 4, '+', 2)) &&
                  (i < 4 || !memchr(cell.p + i - 4, '-', 2));
     bool times = tsm_csv_has_word(cell, TIME_WORDS),

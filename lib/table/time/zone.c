@@ -250,7 +250,7 @@ bool tsm_csv_zone_abbreviation(struct tsm_str word, int32_t *offset)
 static bool at_phrase(struct tsm_csv_zones *zones, struct tsm_str s, struct tsm_csv_meaning *m)
 {
     for (const struct phrase *p = phrases; p < phrases + sizeof phrases / sizeof *p; p++) {
-        size_t n = strlen(p->text);
+        const size_t n = s.n && ((*s.p ^ *p->text) & ~0x20) == 0 ? strlen(p->text) : SIZE_MAX;
         if (s.n < n || (n > 3 ? strncasecmp(s.p, p->text, n) : memcmp(s.p, p->text, n)) != 0 ||
             span(after(s, n), true, "0123456789").n)
             continue;

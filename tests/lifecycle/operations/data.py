@@ -158,7 +158,7 @@ def load_json_files(w, rng):
     return True
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS)
 def load_payments(w, rng):
     """A list with equal rows is loaded, and again after it has grown. Each row counts once."""
     db, rp, *_ = key = some_key(w, rng)
