@@ -4,7 +4,7 @@
 CLONES is a pattern for the path of each git repository, such as 'clones/{owner}/{name}'.
 A file is split by day (seven single days, and up to 1000 further rows) and by series (the first
 eight, with up to 300 rows each). Each piece is a run of its own, without options. After a refusal,
-the message's first remedy is followed, with the date order and decimal mark of the whole.
+the message's first command is run that has the date order and decimal mark of the whole.
 
   same      all runs have status 0, and the points are those of the whole
   cured     a piece was refused, and the remedy leads to the points of the whole
@@ -23,6 +23,7 @@ import tempfile
 from pathlib import Path
 
 PIECES = 8
+COMMAND = "tsm-ingest -v -j1 -d data -b db"
 
 
 def run(build, folder, command):
@@ -34,21 +35,20 @@ def run(build, folder, command):
 
 def ingest(build, folder, text, options, answers=()):
     """Returns the last run, and whether a remedy was needed."""
-    answers = dict(answers)
     Path(folder, "m.csv").write_bytes(text)
     for attempt in range(4):
         remedied = attempt > 0
-        done = run(build, folder, f"tsm-ingest -v -j1 -d data -b db {options} m.csv")
-        message = "".join(re.findall(r"(?m)^tsm-ingest: m.csv[:\d]*: csv: .*", done.stderr))
-        command = re.search(r"run: (tsm-edit .*)", message)
-        option = re.search(r"(?:give|with|by)((?: --[a-z-]+ (?:'[^']*'|[^ ;]+))+)", message)
-        if done.returncode != 2 or not (command or option):
+        done = run(build, folder, f"{COMMAND} {options} m.csv")
+        commands = re.findall(r"(?m)^    (tsm-.*)", done.stderr)
+        if done.returncode != 2 or not commands:
             break
-        if command:
-            run(build, folder, command[1])
-        else:
-            name = option[1].split()[0]
-            options += f" {name} {answers[name]}" if name in answers else option[1]
+        if commands[0].startswith("tsm-edit"):
+            run(build, folder, commands[0])
+        loads = [command for command in commands if command.startswith("tsm-ingest")]
+        if not loads:
+            continue
+        chosen = max(loads, key=lambda load: sum(" ".join(a) in load for a in answers))
+        options = chosen.removeprefix(COMMAND).removesuffix("m.csv")
     return done, remedied
 
 

@@ -124,28 +124,27 @@ static void add_tags(const struct tsm_csv *csv, struct tsm_str further, struct t
     tsm_buf_release(&list);
 }
 
-/* Lists the fields that may name a series: those that the sample has proposed, else the differing
- * texts, else the first differing whole number, if a later field differs too. */
+/* Lists the fields that may name a series: those that the sample has proposed, else the first
+ * differing text, else the first differing whole number if a later field differs too. */
 static void list_labels(const struct tsm_csv *csv, const struct showing *s, struct tsm_buf *list)
 {
     const struct tsm_csv_table *t = csv->table;
     const size_t nfields = s->clash->point->nfields;
-    size_t n = 0, last = 0;
+    size_t last = 0;
     for (size_t i = 0; i < nfields; i++)
         last = s->clash->differs[i] ? i : last;
     for (size_t i = 0; t && i < t->ncolumns; i++)
         if (t->columns[i].proposed)
             tsm_csv_add_name(list, t->columns[i].name);
     for (int texts = 1; texts >= 0 && !list->len && !csv->opt->fields.n; texts--) {
-        for (size_t i = 0; i < nfields && n < (texts ? NAMES : 1); i++) {
+        for (size_t i = 0; i < nfields && !list->len; i++) {
             const struct tsm_field *f = field_of(s->points, s->clash, i);
             const bool whole = f->type != TSM_FLOAT || f->value.f == floor(f->value.f);
-            if (!s->clash->differs[i] || n + 1 == nfields || !tsm_csv_fits_key(f->name) ||
+            if (!s->clash->differs[i] || nfields == 1 || !tsm_csv_fits_key(f->name) ||
                 (texts ? f->type != TSM_STRING || tsm_csv_resembles_time(f->value.s)
                        : !whole || f->type == TSM_STRING || i == last))
                 continue;
             tsm_csv_add_name(list, f->name);
-            n++;
         }
     }
 }
