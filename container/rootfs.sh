@@ -18,6 +18,9 @@ DATA_PACKAGES=(base-files libc-bin "libc6:$ARCHITECTURE" ncurses-base tzdata)
 DATA='/(common-licenses|gconv|locale/C.utf8|lib/terminfo|share/terminfo|zoneinfo)/'
 # Their code is compiled into tsmkit's programs.
 BUILT_IN=(libjs-dygraphs {libre2-dev,libsnappy-dev,libstdc++6,libxxhash-dev}":$ARCHITECTURE")
+if [[ $(dpkg-query -s "libre2-dev:$ARCHITECTURE") == *libabsl-dev* ]]; then
+    BUILT_IN+=("libabsl-dev:$ARCHITECTURE")
+fi
 
 taken=()
 
