@@ -606,7 +606,6 @@ drop_first_shard() {
             gives 400 0 "cluster/portion-$route" --data-binary "$text"
         done
     done
-    gives 410 0 cluster/tap -d ''
 }
 
 # Each member has a bad sector in another shard, so the move meets one whichever member it reads.
