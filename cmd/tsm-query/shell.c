@@ -31,6 +31,7 @@
 #include "tsm-query/insert.h"
 #include "tsm-query/policy.h"
 #include "tsm-query/line_editor.h"
+#include "tsm-query/text_files.h"
 #include "influxql/parser.h"
 #include "base/banned.h"
 
@@ -162,6 +163,8 @@ static void answer(struct session *s, struct tsm_str text)
     struct tsm_buf room = {0};
     struct tsm_str limited = text;
     int rc = shell->names_policy ? tsm_policy_limit(shell->asker, &limited, &room, &err) : TSM_OK;
+    if (rc == TSM_OK && shell->asker->options.hidden_tag)
+        rc = tsm_text_files_check(shell->asker, text, &err);
     if (rc == TSM_OK)
         rc = tsm_ask(shell->asker, limited, shell->result.format == TSM_FORMAT_LINE, sink, &rows,
                      &err);

@@ -154,6 +154,26 @@ static bool is_now(const struct tsm_expr *e)
     return tsm_expr_is_call(e, "now");
 }
 
+int tsm_text_files_check(struct tsm_asker *a, struct tsm_str text, struct tsm_err *err)
+{
+    struct tsm_ast ast;
+    struct tsm_csv_needs needs = {0};
+    struct tsm_names tags = {0};
+    if (tsm_parse_query(text, &ast, NULL) == TSM_OK) /* Running it reports an error. */
+        tsm_columns_of(ast.statements, ast.nstatements, &needs);
+    int rc = needs.follows_series ? tsm_ask_names(a, "SHOW TAG KEYS", 0, &tags, err) : TSM_OK;
+    for (size_t i = 0; i < tags.n && rc == TSM_OK; i++)
+        if (strcmp(tags.names[i], TSM_CSV_HIDDEN) == 0)
+            rc = tsm_err_set(err, TSM_EQUERY,
+                             "this query follows each series from row to row, but some rows have "
+                             "the same series and time: start tsm-query with --tags if a column "
+                             "tells them apart, or with --duplicates last");
+    tsm_names_release(&tags);
+    tsm_free(needs.columns);
+    tsm_ast_release(&ast);
+    return rc;
+}
+
 /* The last interval is whole, and all subqueries reach as far as their statement. */
 static int64_t end_of_range(void *ctx, const struct tsm_compiled *c, int64_t now)
 {

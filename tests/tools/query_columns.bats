@@ -116,7 +116,8 @@ END
     for file in m.csv m.jsonl; do
         [ "$(tsm-query 'SELECT * FROM m LIMIT 1' $file | head -n 1)" = time,id,shop,v ]
         [ "$(query 'SELECT v FROM m' $file | cut -d, -f2 | xargs)" = '5 3 3 9 1 2 4 6 7 8 0 11 1' ]
-        [ "$(query 'SELECT cumulative_sum(v) FROM m' $file | tail -n 1)" = 438290,60 ]
+        [ "$(query 'SELECT cumulative_sum(v) FROM m' $file | cut -d, -f2 | xargs)" = \
+            '5 8 11 20 21 23 27 33 40 48 48 59 60' ]
         tsm-query -f line 'SELECT * FROM m' $file | tsm-ingest -q -d "$file.d" -b x
         [ "$(query -d "$file.d" -b x 'SELECT sum(v) FROM m')" = 0,60 ]
     done

@@ -156,6 +156,18 @@ END
     done
 }
 
+@test "the shell sums rows of one time, and follows a series only if an option says what they are" {
+    echo leak:wcsdup >suppressions # libedit forgets the names that EL_ADDFN gets
+    export LSAN_OPTIONS="suppressions=$PWD/suppressions:print_suppressions=0"
+    export TMPDIR=$SPILL TSM_HISTORY='' PAGER=cat
+    printf '%s\n' date,v 2024-01-01,100{,} 2024-01-02,507{,} >m.csv
+    printf '%s\n' 'SELECT sum(v) FROM m;' 'SELECT increase(v) FROM m;' exit >typed
+    run -0 timeout 60 script -qec 'tsm-query m.csv' /dev/null <typed
+    [[ $output == *1214*'--duplicates last'* && $output != *814* ]]
+    run -0 timeout 60 script -qec 'tsm-query --duplicates last m.csv' /dev/null <typed
+    [[ $output == *607*407* ]]
+}
+
 @test "an empty TSM file is damaged under a temporary name too" {
     for name in e.tsm.{tmp,bad}; do
         touch "$name"

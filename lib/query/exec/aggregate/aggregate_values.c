@@ -371,11 +371,19 @@ static bool values_less(void *ctx, struct tsm_row_ref x, struct tsm_row_ref y)
     return tsm_agg_ties_less(&tie->ties, &ox, &oy);
 }
 
+/* The numbered rows of a text file keep the order of their series. */
+static bool series_less(void *ctx, struct tsm_row_ref x, struct tsm_row_ref y)
+{
+    (void)ctx;
+    return x.input < y.input;
+}
+
 static void order_merged(struct values *g)
 {
     const struct tsm_run *r = g->k->r;
     const struct tsm_agg_reducer *k = g->k;
-    tsm_tie_less *less = r->shape->naux ? values_less : NULL;
+    const bool numbered = g->nparts && g->origins->unit->numbered;
+    tsm_tie_less *less = numbered ? series_less : r->shape->naux ? values_less : NULL;
     struct tie tie = {.g = g};
     struct tsm_merge_place *places = tsm_realloc_array(NULL, g->nparts, sizeof *places);
     for (size_t i = 0; i < g->nparts; i++)
