@@ -49,7 +49,6 @@ static int compile_re2(struct tsm_regex *re, struct tsm_str pattern, size_t memo
     const char *fault = tsm_re2_fault(re->re2, &part);
     if (fault)
         return refuse(fault, tsm_str_of(part), err);
-    re->longest = STEPS_MAX / tsm_re2_size(re->re2);
     return TSM_OK;
 }
 
@@ -75,6 +74,8 @@ static int compile(struct tsm_regex *re, struct tsm_str pattern, struct tsm_err 
     rc = rc ? rc : fault ? refuse(fault, part, err) : compile_re2(re, pattern, memory, err);
     if (rc == TSM_OK && survey.corrected.len) /* Faults were sought in the user's own pattern. */
         rc = compile_re2(re, tsm_buf_view(&survey.corrected), memory, err);
+    if (rc == TSM_OK)
+        re->longest = STEPS_MAX / (size_t)fmin((double)tsm_re2_size(re->re2), survey.steps + 1);
     tsm_buf_release(&survey.corrected);
     return rc;
 }

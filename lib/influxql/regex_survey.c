@@ -6,6 +6,7 @@
  */
 #include "influxql/regex_survey.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "base/account.h"
@@ -14,10 +15,12 @@
 enum { NESTING_MAX = 200, REPEAT_MAX = 1000 };
 /* Instructions, as RE2 spells out the bytes of UTF-8: for a dot, for \W or [^a], and for \pL. */
 enum { DOT_SIZE = 12, CLASS_SIZE = 32, PROPERTY_SIZE = 1400 };
+enum { CLASS_STEPS = 128 }; /* However large a class is, a byte meets only so many of them. */
 #define DIGITS "0123456789"
 
 struct cost {
     double instructions, branches, work;
+    double unmet; /* of the instructions, those that one byte of a text cannot meet */
 };
 
 struct walk {
@@ -34,6 +37,7 @@ static void add_operand(struct walk *w, struct cost c)
     group->instructions += c.instructions;
     group->branches += c.branches;
     group->work += c.work;
+    group->unmet += c.unmet;
     w->operand = c;
 }
 
@@ -103,6 +107,7 @@ static bool read_repetition(struct walk *w)
     double copies = count > REPEAT_MAX ? 0 : (double)count; /* RE2 refuses more. */
     struct cost *group = &w->groups[w->depth], one = w->operand;
     group->instructions += copies * (one.instructions + is_range);
+    group->unmet += copies * one.unmet;
     group->branches += is_range ? copies : 1;
     group->work += copies * (one.work + one.branches * one.branches);
     w->p = close + 1;
@@ -141,7 +146,8 @@ static const char *read_token(struct walk *w, struct tsm_str *part)
     } else if (strncmp(p, "\\Q", 2) == 0) {
         read_quote(w);
     } else if (*p == '\\' || *p == '[') {
-        add_operand(w, (struct cost){.instructions = *p == '[' ? read_class(w) : read_escape(w)});
+        const double size = *p == '[' ? read_class(w) : read_escape(w);
+        add_operand(w, (struct cost){.instructions = size, .unmet = fdim(size, CLASS_STEPS)});
     } else if (*p != '{' || !read_repetition(w)) {
         w->p++;
         add_operand(w, (struct cost){.instructions = *p == '.' ? DOT_SIZE : *p & 0x80 ? 4 : 1});
@@ -173,6 +179,7 @@ const char *tsm_regex_survey(struct tsm_str pattern, struct tsm_regex_survey *ou
         close_group(&w);
     struct cost all = w.groups[0];
     *out = (struct tsm_regex_survey){.instructions = all.instructions,
+                                     .steps = all.instructions - all.unmet,
                                      .work = all.work + all.branches * all.branches};
     if (w.has_bar || w.has_non_boundary) {
         tsm_buf_puts(&out->corrected, w.has_non_boundary ? "^(?s:.)*?(?:" : "(?:");

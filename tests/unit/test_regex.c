@@ -251,6 +251,10 @@ static void test_work_is_limited(void **state)
     assert_string_equal(err.msg, "regular expression /(a?b?){1000}(a?b?){1000}[cd]/ takes too long "
                                  "on a text of 1048576 bytes");
     tsm_regex_free(re);
+    assert_int_equal(tsm_regex_compile(TSM_STR("^[\\pL\\d]{1,255}$"), &re, &err), TSM_OK);
+    assert_int_equal(tsm_regex_match(re, tsm_str(text, 50000), &err), 0);
+    assert_int_equal(tsm_regex_match(re, tsm_str(text, 255), &err), 1);
+    tsm_regex_free(re);
     tsm_regex_free(NULL);
 }
 
