@@ -121,6 +121,49 @@ write_on() {
     for n in 0 1 2; do only_dense "node$n"; done
 }
 
+@test "while one of two groups is upgraded, each node answers as one of the two releases does" {
+    need_last_release
+    second_release=$old start_cluster
+    must 0 'CREATE DATABASE x'
+    cluster place x.split --by host
+    cluster place x.new 1
+    cluster place x.old 2
+    for i in {0..59}; do
+        ((i / 4 == 6)) || printf "%s,host=h$((i % 4)) v=$((i * i + i % 7)) $((i * 15))\n" split new old
+    done >written
+    retry tsm-ingest -q -H "$(url 0)" -b x --precision s written
+    tsm-ingest -q -d model -b x --precision s written
+    local by='AND time < 12m GROUP BY time(1m)' form text m wrong=0
+    while read -r form; do
+        for m in split new,old; do
+            text="SELECT ${form/FROM m/FROM $m}"
+            tsm-query -d model -b x -f json "$text" >now
+            "$old/tsm-query" -d model -b x -f json "$text" >before
+            tsm-query -H "$(url 0)" -b x -f json "$text" >answer0
+            tsm-query -H "$(url 1)" -b x -f json "$text" >answer1
+            cmp -s answer0 now && { cmp -s answer1 before || cmp -s answer1 now; } && continue
+            echo "$text" && head now before answer0 answer1 && wrong=1
+        done
+    done <<END
+non_negative_derivative(max(v), 1m) FROM m WHERE time >= 5m $by
+derivative(max(v)) FROM m WHERE time >= 270s $by, host
+difference(last(v)), sum(v) FROM m WHERE time >= 7m $by fill(previous)
+difference(max(v)) FROM m WHERE time >= 5m $by LIMIT 2
+difference(max(v)) FROM m WHERE time >= 5m $by ORDER BY time DESC
+moving_average(sum(v), 3) FROM m WHERE time >= 5m $by fill(0)
+cumulative_sum(count(v)) FROM m WHERE time >= 5m $by
+difference(median(v)) FROM m WHERE time >= 5m $by
+difference(v) FROM m WHERE time >= 5m GROUP BY host
+increase(v) FROM m WHERE time >= 5m $by, host
+last(v) FROM m WHERE time >= 6m $by, host fill(carry)
+integral(v) FROM m WHERE time >= 5m $by, host
+first(v), last(v), percentile(v, 90) FROM m WHERE time >= 5m
+v FROM m WHERE time >= 5m LIMIT 3 OFFSET 2
+sum(r) FROM (SELECT difference(max(v)) AS r FROM m WHERE time >= 5m $by, host)
+END
+    [ "$wrong" = 0 ]
+}
+
 @test "beside 0.7.0, influxd restore refuses a policy with a duration, and names a way" {
     command -v influxd >/dev/null || skip "no influxd"
     need_last_release

@@ -559,6 +559,20 @@ static void extensions(struct packer *p, struct tsm_run *r)
         r->slimit = (int64_t)number(p, (uint64_t)r->slimit, INT64_MAX);
 }
 
+/* 0.7.0 tells only how many intervals a transform looks back, unless there is an extension. */
+static void find_starts(struct tsm_run *r)
+{
+    for (size_t i = 0; i < r->shape->ncalls && !r->c->descending; i++) {
+        struct tsm_call *c = &r->shape->calls[i];
+        if (c->has_from || !c->before || c->before == TSM_ALL_BEFORE || !c->nsteps)
+            continue;
+        c->has_from = true;
+        c->from = tsm_compiled_reach(r->c, c->before) > TSM_TIME_MIN
+                      ? (int64_t)tsm_compiled_reach(r->c, c->before)
+                      : TSM_TIME_MIN;
+    }
+}
+
 static void whole(struct packer *p, enum tsm_question *kind, struct tsm_run *r)
 {
     struct tsm_select *s = (struct tsm_select *)(uintptr_t)r->c->stmt;
@@ -640,6 +654,7 @@ int tsm_question_read(struct tsm_str bytes, struct tsm_query_ctx *q, enum tsm_qu
     r->series.outer = all_or(p.a, r->series.outer, r->series.ndims);
     if (p.bad || p.in.p != p.in.end || !calls_fit(r))
         return tsm_err_set(err, TSM_ECORRUPT, TSM_UNREADABLE_QUESTION);
+    find_starts(r);
     return TSM_OK;
 }
 
