@@ -10,6 +10,7 @@
 #include "table/choice.h"
 #include "table/questions.h"
 #include "table/reader.h"
+#include "table/text.h"
 #include "table/time/hour.h"
 
 enum tsm_csv_role {
@@ -212,7 +213,16 @@ bool tsm_csv_scan_blame(struct tsm_csv_scan *s, size_t column, const char *advic
 void tsm_csv_scan_end(struct tsm_csv_scan *s);
 struct tsm_str tsm_csv_unguard(struct tsm_str text);
 /* NULL: there is none. Blanks around the name do not count unless they tell columns apart. */
-struct tsm_csv_column *tsm_csv_column(const struct tsm_csv_table *t, struct tsm_str name);
+static inline struct tsm_csv_column *tsm_csv_column(const struct tsm_csv_table *t,
+                                                    struct tsm_str name)
+{
+    uint32_t at = tsm_map_get(&t->names, name, tsm_hash(name));
+    if (at == TSM_MAP_NONE) {
+        name = tsm_csv_trim(name);
+        at = tsm_map_get(&t->names, name, tsm_hash(name));
+    }
+    return at == TSM_MAP_NONE ? NULL : &t->columns[at];
+}
 
 /* ---- odd.c ---- */
 

@@ -28,12 +28,26 @@ static void check_lines(struct tsm_str lines, const struct tsm_points *points)
 {
     const struct tsm_line_options opt = {.unit = 1};
     struct tsm_points again = {0};
-    size_t rejects = 0;
+    size_t rejects = 0, nfields = 0;
+    for (size_t i = 0; i < points->n; i++)
+        nfields += points->points[i].nfields;
     require(tsm_utf8_valid(lines), "points are UTF-8");
     tsm_line_parse(lines, &opt, &again, count_reject, &rejects);
-    require(!rejects && again.n == points->n && again.nfields == points->nfields,
-            "points are read back");
+    require(!rejects && again.n == points->n && again.nfields == nfields, "points are read back");
     tsm_points_release(&again);
+}
+
+static void add_points(struct tsm_buf *out, struct tsm_points *points, bool live)
+{
+    const size_t before = out->len;
+    for (size_t i = 0; i < points->n; i++) {
+        if (live) /* Times of arrival differ from run to run. */
+            points->points[i].time = 0;
+        tsm_line_point(out, &points->points[i], points->fields);
+        tsm_buf_byte(out, '\n');
+    }
+    if (points->n)
+        check_lines(tsm_str((char *)out->data + before, out->len - before), points);
 }
 
 /* Returns the points as line protocol, followed by the outcome. */
@@ -61,17 +75,11 @@ static struct tsm_buf load(const struct tsm_csv_options *opt, bool live, struct 
         tsm_csv_parse(csv, &part);
         rc = tsm_csv_settle(csv, &part, 0, &err);
         tsm_buf_release(&part.notes);
+        add_points(&out, &points, live);
+        tsm_points_reset(&points);
     }
     tsm_csv_close(csv);
     tsm_csv_run_free(context.run);
-    for (size_t i = 0; i < points.n; i++) {
-        if (live) /* Times of arrival differ from run to run. */
-            points.points[i].time = 0;
-        tsm_line_point(&out, &points.points[i], points.fields);
-        tsm_buf_byte(&out, '\n');
-    }
-    if (points.n)
-        check_lines(tsm_buf_view(&out), &points);
     tsm_buf_printf(&out, "%d %zu", rc, rejects);
     tsm_points_release(&points);
     tsm_csv_known_release(&known);

@@ -546,7 +546,7 @@ static void ask_about(struct tsm_csv *csv, enum doubt what, struct tsm_csv_kind 
         add_pair(&types, k->name, what == NULLS ? type : TSM_STR("string"));
     }
     if (first) {
-        tsm_buf_puts(&options, texts[what].options);
+        tsm_buf_puts(&options, texts[what].options ? texts[what].options : "");
         if (list.len)
             tsm_csv_add_option(&options, what == UNITS ? "units" : "null", tsm_buf_view(&list));
         if (what == MARK)

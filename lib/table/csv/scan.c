@@ -7,16 +7,6 @@
 #include "table/table.h"
 #include "base/banned.h"
 
-struct tsm_csv_column *tsm_csv_column(const struct tsm_csv_table *t, struct tsm_str name)
-{
-    uint32_t at = tsm_map_get(&t->names, name, tsm_hash(name));
-    if (at == TSM_MAP_NONE) {
-        name = tsm_csv_trim(name);
-        at = tsm_map_get(&t->names, name, tsm_hash(name));
-    }
-    return at == TSM_MAP_NONE ? NULL : &t->columns[at];
-}
-
 struct tsm_str tsm_csv_unguard(struct tsm_str text)
 {
     size_t n = 0;
@@ -264,7 +254,7 @@ static inline bool repeats_time(const struct tsm_csv_scan *s, struct tsm_str cel
 enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s)
 {
     const struct tsm_csv_table *t = s->table;
-    const char *const start = s->rest.p, *const end = start + s->rest.n;
+    const char *const start = s->rest.p, *const end = s->rest.n ? start + s->rest.n : start;
     const char *next = s->usual
                            ? tsm_csv_split_usual(t->shape.separator, start, end, s->cells, t->width)
                            : NULL;

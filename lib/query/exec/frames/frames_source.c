@@ -43,12 +43,13 @@ static void set_columns(const struct scan *s, struct worker *w)
     struct tsm_frame_view *v = &w->view;
     for (size_t i = 0; i < p->nfields; i++) {
         const struct tsm_cells *own = s->fields[i] == SIZE_MAX ? NULL : &v->columns[s->fields[i]];
-        uint8_t *nulls = own && own->type != TSM_NONE ? NULL : tsm_arena_alloc(&v->arena, v->n);
-        w->columns[i] = !nulls ? *own
-                               : (struct tsm_cells){
-                                     .type = tsm_type_of(p->fields[i].type),
-                                     .v.p = tsm_arena_calloc(&v->arena, v->n * sizeof *own->v.s),
-                                     .nulls = memset(nulls, 1, v->n)};
+        if (own && own->type != TSM_NONE)
+            w->columns[i] = *own;
+        else
+            w->columns[i] = (struct tsm_cells){
+                .type = tsm_type_of(p->fields[i].type),
+                .v.p = tsm_arena_calloc(&v->arena, v->n * sizeof *own->v.s),
+                .nulls = memset(tsm_arena_alloc(&v->arena, v->n), 1, v->n)};
     }
     for (size_t i = 0; i < s->ntags; i++) {
         struct tsm_str *values = tsm_arena_alloc(&v->arena, v->n * sizeof *values);
