@@ -114,8 +114,6 @@ def damage_evicted(w, rng):
 @operation(POINTS)
 def damage_backup(w, rng):
     """A file of a backup is lost or damaged in copying. A restore says so, or has all points."""
-    if not backup.can_use_folders(w):
-        return False
     makers = [backup.in_folder(w, rng)]
     if w.scene.site in SERVERS:
         makers.append(InfluxdBackup(w, w.machine.path("portable").name))
