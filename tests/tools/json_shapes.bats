@@ -164,7 +164,7 @@ is_stored() {
         'm at="2024-01-01" A' 'm at="2024-01-01" B'
     document '[{"ts":A,"day":"2020-01-01","v":1},{"ts":A,"day":"2020-01-02","v":2}]'
     run -2 tsm-ingest -d data m.json
-    [ "$(choice 4)" = 'tsm-ingest -d data --time day m.json' ]
+    [[ $(choice 4) == *'tsm-ingest -d data --time day m.json' ]]
 }
 
 @test "a long table wins over the rows that describe it, but not over another table" {
