@@ -92,5 +92,6 @@ struct tsm_str tsm_csv_take_cause(struct tsm_str *message)
 
 bool tsm_csv_take_choice(struct tsm_str *message, struct tsm_str *text, struct tsm_str *options)
 {
-    return take_part(message, text) && take_part(message, text) && take_part(message, options);
+    struct tsm_str cause;
+    return take_part(message, &cause) && take_part(message, text) && take_part(message, options);
 }

@@ -152,7 +152,7 @@ static const struct plan *match(const struct tsm_jsonl_plans *plans, struct read
 {
     TSM_GROW(r->values, plans->templates.most, r->capvalues);
     const uint32_t at = tsm_jsonl_template_match(&plans->templates, text, r->values, length);
-    if (at == TSM_MAP_NONE || *length > TSM_LINE_MAX)
+    if (at == TSM_MAP_NONE || !r->values || *length > TSM_LINE_MAX)
         return NULL;
     const struct plan *p = &plans->all[at];
     if (p->from != SIZE_MAX &&
