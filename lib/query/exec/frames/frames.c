@@ -308,10 +308,11 @@ void tsm_frames_outline(const struct tsm_frames *f, struct tsm_points *out)
                           .time = f->last,
                           .first_field = (uint32_t)out->nfields};
     TSM_GROW(out->fields, out->nfields + f->nfields, out->capfields);
-    for (; p.nfields < f->nfields; p.nfields++)
-        out->fields[out->nfields++] = (struct tsm_field){.name = f->fields[p.nfields].name,
-                                                         .type = f->fields[p.nfields].type,
-                                                         .value.s = TSM_STR("")};
+    for (; p.nfields < f->nfields; p.nfields++) {
+        const struct tsm_frame_field *own = &f->fields[p.nfields];
+        out->fields[out->nfields++] = (struct tsm_field){
+            own->name, own->type, {.s = tsm_str(own->type == TSM_STRING ? "" : NULL, 0)}};
+    }
     TSM_GROW(out->points, out->n + 1, out->cap);
     out->points[out->n++] = p;
     tsm_buf_release(&key);
