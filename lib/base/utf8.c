@@ -38,7 +38,7 @@ size_t tsm_utf8_encode(uint32_t c, char out[4])
 
 bool tsm_utf8_valid(struct tsm_str s)
 {
-    const uint8_t *p = (const uint8_t *)s.p, *end = p + s.n;
+    const uint8_t *p = (const uint8_t *)s.p, *end = s.n ? p + s.n : p;
     while (p < end) {
         uint64_t word;
         if (end - p >= 8 && (memcpy(&word, p, 8), (word & 0x8080808080808080) == 0)) {
