@@ -76,12 +76,29 @@ static void on_failed(struct tsm_raft_proposal *p, int code, const char *message
     own->done(own, code, message);
 }
 
-int tsm_node_submit(struct tsm_own *own, struct tsm_err *err)
+static bool is_too_early(struct tsm_data_node *n, const uint8_t *bytes, size_t len)
 {
     struct tsm_raft_entry e;
-    if (tsm_node_is_below_floor(own->node) &&
-        (tsm_entry_decode(own->proposal.bytes, own->proposal.len, &e, NULL) != TSM_OK ||
-         e.kind != TSM_ENTRY_LEVEL)) {
+    return tsm_node_is_below_floor(n) &&
+           (tsm_entry_decode(bytes, len, &e, NULL) != TSM_OK || e.kind != TSM_ENTRY_LEVEL);
+}
+
+/* The keeper raises the level of a new group at its next look, within half a second. */
+static void await_floor(struct tsm_data_node *n, const uint8_t *bytes, size_t len)
+{
+    enum { MOMENT_MS = 10, TRIES = 300 };
+    for (int i = 0; i < TRIES && is_too_early(n, bytes, len); i++) {
+        struct tsm_raft_status st;
+        tsm_raft_status(n->raft, &st);
+        if (!st.leader)
+            return;
+        tsm_sleep(MOMENT_MS * TSM_MSEC, NULL);
+    }
+}
+
+int tsm_node_submit(struct tsm_own *own, struct tsm_err *err)
+{
+    if (is_too_early(own->node, own->proposal.bytes, own->proposal.len)) {
         int rc = tsm_raft_health(own->node->raft, err);
         return rc == TSM_OK ? tsm_err_set(err, TSM_EBUSY, "this node has just started") : rc;
     }
@@ -105,6 +122,7 @@ int tsm_node_propose(struct tsm_data_node *n, uint8_t *bytes, size_t len, struct
 {
     struct tsm_account *account = tsm_account_enter(NULL);
     struct tsm_waiter waiter;
+    await_floor(n, bytes, len);
     tsm_waiter_init(&waiter);
     int rc = propose(n, bytes, len, &waiter, err);
     rc = tsm_waiter_wait(&waiter, rc == TSM_OK ? err : NULL);

@@ -226,3 +226,9 @@ as_release() {
     [[ $output == *'runs tsmkit 0.6.0'* ]]
     responds 400 0 'cluster/meta?known=0.0' 'needs tsmkit 0.7.0 or later on proxies'
 }
+
+@test "a new group lets a backup wait for its feature version" {
+    spawn_member 0
+    wait_until curl -sf "$(url 0)/health"
+    curl -sSf --unix-socket node0/raftd.sock -X POST -o copy http://node/cluster/copy
+}
