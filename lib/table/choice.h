@@ -29,7 +29,7 @@ void tsm_csv_add_detail(struct tsm_buf *message, const char *fmt, ...)
 struct tsm_str tsm_csv_take_cause(struct tsm_str *message);
 /* Then takes the next choice, or a detail, whose options are empty. False: no whole one is left. */
 bool tsm_csv_take_choice(struct tsm_str *message, struct tsm_str *text, struct tsm_str *options);
-/* Whether the choice with these options is a pipe, whose text is the command. Takes off the sign. */
+/* Whether the choice with these options is a pipe, whose text is a command. Takes off the sign. */
 bool tsm_csv_take_pipe(struct tsm_str *options);
 
 /* Appends a blank and the value, quoted for a shell. */

@@ -107,7 +107,7 @@ struct tsm_str tsm_csv_header(const struct tsm_csv *csv);
 /* Whether a later run could go on behind the rows that were settled. It would know neither a
  * further header, nor which half of a repeated hour has come, nor the numbers of duplicates. */
 bool tsm_csv_may_resume(const struct tsm_csv *csv);
-/* Whether rows were left out that other options would load. A later run must read the whole file. */
+/* Whether rows were left out that other options would load. A later run must read all again. */
 bool tsm_csv_has_failed(const struct tsm_csv *csv);
 
 #endif

@@ -7,8 +7,8 @@
 struct tsm_feature {
     int level;     /* the feature version that is needed, or 0 for InfluxDB 1.x's own language */
     char name[64]; /* the form that needs this version, such as "increase()", for messages */
-    /* True if it has a function or a clause that InfluxDB lacks, other than the calendar, round(x, n),
-     * JOIN, HAVING, ORDER BY and fill(carry). Unlike `level`, this decides results. */
+    /* True if it has a function or a clause that InfluxDB lacks, other than the calendar,
+     * round(x, n), JOIN, HAVING, ORDER BY and fill(carry). Unlike `level`, this decides results. */
     bool computes;
 };
 

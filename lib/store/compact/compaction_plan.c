@@ -624,7 +624,7 @@ static bool lacks_sections(const struct planning *p, const struct tsm_reader *r)
     return !tsm_reader_is_complete(r);
 }
 
-/* Less than lacks_sections(): a file with summaries is not worth a rewrite that nobody asked for. */
+/* Less than lacks_sections(): a file with summaries is not worth an unrequested rewrite. */
 static bool is_inherited(const struct planning *p, const struct tsm_reader *r)
 {
     (void)p;

@@ -1,5 +1,5 @@
 /* table/columns/known.h: what measurements have already. A column with the name of a stored field
- * or tag gets the same role and type. Stored rows are read only to keep them from being replaced. */
+ * or tag gets the same role and type. Stored rows are read only so that none is replaced. */
 #ifndef TSM_TABLE_COLUMNS_KNOWN_H
 #define TSM_TABLE_COLUMNS_KNOWN_H
 

@@ -32,7 +32,7 @@ void tsm_jsonl_plans_add(struct tsm_jsonl_plans *plans, struct tsm_str text,
 /* Withdraws the plans and their points, before the table or the use of a name changes. If only
  * a `new_name` is added, this is needed just for TSM_JSONL_EMPTY. */
 void tsm_jsonl_plans_forget(struct tsm_jsonl_plans *plans, bool new_name);
-/* Makes points of the lines that fit a plan. Any thread may call this, with the lock for reading. */
+/* Makes points of the lines that fit a plan. Any thread may call this, under the read lock. */
 void tsm_jsonl_plans_parse(const struct tsm_jsonl_plans *plans, struct tsm_csv_part *part);
 /* Begins to settle a part. Its points are set aside, unless they are all that it gives. */
 void tsm_jsonl_plans_begin(struct tsm_jsonl_plans *plans, struct tsm_csv_part *part);

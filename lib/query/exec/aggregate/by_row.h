@@ -13,7 +13,7 @@ void tsm_by_row_free(struct tsm_by_row *w);
 /* Returns the number of the group that has these tags, and no values for r's keys yet. */
 uint32_t tsm_by_row_group(struct tsm_by_row *w, struct tsm_str measurement,
                           const struct tsm_tag *tags, size_t ntags);
-/* Has room for TSM_BATCH_ROWS numbers. The caller puts the group of each row here, for each batch. */
+/* Has room for TSM_BATCH_ROWS numbers. For each batch the caller puts its rows' groups here. */
 uint32_t *tsm_by_row_groups(struct tsm_by_row *w);
 /* The columns of b are the plan's fields, then its tags. mask: the rows that count; NULL: all.
  * ascends: each row is later than the one before. TSM_ELIMIT: the functions need the rows. */
