@@ -24,7 +24,8 @@ struct tsm_csv_arguments {
     {letter, format_name, TSM_OPT_CHOICE, "NAME", \
      "input format (default: csv for *.csv, jsonl for any JSON, else line)", \
      "line csv jsonl", NULL, &(a)->format}, \
-    {0, precision_name, TSM_OPT_CHOICE, "UNIT", "unit of integer timestamps (default ns)", \
+    {0, precision_name, TSM_OPT_CHOICE, "UNIT", \
+     "unit of integer timestamps (default: ns; detected in CSV and JSON)", \
      "ns us ms s m h", NULL, &(a)->precision}, \
     {0, "encoding", TSM_OPT_STRING, "NAME", \
      "encoding of the input, e.g. WINDOWS-1252 or UTF-16 (default UTF-8)", NULL, NULL, \
