@@ -76,8 +76,8 @@ void tsm_csv_add_as_line(struct tsm_buf *out, struct tsm_str refusal)
 {
     struct tsm_str when, options;
     tsm_buf_str(out, tsm_csv_take_cause(&refusal));
-    for (bool first = true; tsm_csv_take_choice(&refusal, &when, &options); first = false) {
-        tsm_buf_puts(out, first ? ": give" : " or");
+    for (size_t n = 0; tsm_csv_take_choice(&refusal, &when, &options);) {
+        tsm_buf_puts(out, !options.n ? "" : n++ ? " or" : ": give");
         tsm_buf_str(out, options);
     }
 }

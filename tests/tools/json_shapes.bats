@@ -358,3 +358,9 @@ is_stored() {
     run -2 points m.jsonl
     [[ $output == *'have no date'*'are in 1970'* ]]
 }
+
+@test "a later document that is refused fails the load, and its message names the options" {
+    document $'{\n"r":[{"ts":A,"v":1}]}\n{\n"a":[{"ts":B,"v":2}],"b":[{"ts":B,"w":2}]}'
+    run -1 tsm-ingest -q -d data m.json
+    [[ $output == *'several tables: give --rows a or --rows b'*'were not loaded'* ]]
+}

@@ -20,13 +20,8 @@ static struct tsm_str unread(const struct tsm_json_input *in)
 static void warn_of_refusal(const struct tsm_json_input *in)
 {
     struct tsm_buf message = {0};
-    struct tsm_str rest = tsm_str_of(in->failure.msg), text, options;
     tsm_buf_printf(&message, "%s:%" PRIu64 ": ", in->name, in->line + 1);
-    tsm_buf_str(&message, tsm_csv_take_cause(&rest));
-    while (tsm_csv_take_choice(&rest, &text, &options))
-        if (options.n)
-            tsm_buf_printf(&message, "; if %.*s, give%.*s", (int)text.n, text.p, (int)options.n,
-                           options.p);
+    tsm_csv_add_as_line(&message, tsm_str_of(in->failure.msg));
     if (in->warn)
         in->warn(in->ctx, tsm_buf_cstr(&message));
     tsm_buf_release(&message);
