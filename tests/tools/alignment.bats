@@ -68,6 +68,19 @@ same_means() {
     done
 }
 
+@test "summaries of dense files answer hours and days, after a conversion or a load" {
+    week 10 'x=%.6f,y="state %d"' 1000000000
+    tsm-compact -q -d data --cold 0
+    tsm-compact -q -d data --cold 0 --dense all
+    lose_blocks
+    same_means 'time(1h)'
+    dense=1 week 30 'x=%.9f,y=%.9f'
+    tsm-compact -q -d data --cold 0
+    is_settled
+    lose_blocks
+    same_means 'time(1d)'
+}
+
 @test "aligned files that are converted to dense ones still share irregular times" {
     for step in 1 10; do
         dense=1 week $step 'x=%.4f,y="state %d"' 1000000000

@@ -19,6 +19,8 @@ enum { SMALL = TSM_BLOCK_POINTS / 2, CRC_SIZE = 4 };
 struct tsm_key_merger {
     const struct tsm_shard *inputs;
     struct tsm_scan *scan;
+    struct tsm_scan *sampler; /* for `series`; its figures do not count */
+    struct tsm_series_alignment series;
     struct tsm_fence_walk walk;
     size_t key, end;       /* the one that is read, and where to stop */
     bool inside;           /* the scan of key has begun */
@@ -334,7 +336,7 @@ static int take_values(struct tsm_key_merger *m, const struct tsm_values *v, str
     return rc;
 }
 
-/* Whether a block is decoded to be aligned, or to undo its alignment for a dense file. */
+/* Whether a block is decoded to be aligned, or to be cut like the other fields of a dense series. */
 static bool needs_recut(struct tsm_key_merger *m, const struct tsm_entry *e)
 {
     int64_t next;
@@ -361,26 +363,18 @@ static int count_inputs(struct tsm_key_merger *m, struct tsm_err *err)
     size_t nplaces;
     const struct tsm_place *places = tsm_shard_places(s, m->key, &single, &nplaces);
     struct tsm_key_extent extent = {0};
+    int rc = tsm_key_extent_of(s, m->key, &extent, &m->out->in_blocks, &m->out->in_points, err);
     m->converts = false;
-    for (size_t i = 0; i < nplaces; i++) {
-        const struct tsm_reader *r = s->files[places[i].file];
-        size_t key = places[i].position, entries = tsm_reader_entries(r, key);
-        for (size_t k = 0; k < entries; k++) {
-            struct tsm_entry e = tsm_reader_entry(r, key, k);
-            size_t points;
-            int rc = tsm_reader_count(r, &e, &points, err);
-            if (rc != TSM_OK)
-                return rc;
-            m->out->in_points += points;
-            tsm_key_extent_add(&extent, &e, points);
-        }
-        m->out->in_blocks += entries;
-        m->converts |= (r->dense != NULL) != m->dense;
-    }
+    for (size_t i = 0; i < nplaces; i++)
+        m->converts |= (s->files[places[i].file]->dense != NULL) != m->dense;
     m->refills = m->aligned && m->dense && m->converts && tsm_alignment_refills(&extent);
-    m->period = m->aligned && !m->dense
-                    ? tsm_alignment_period(&extent, tsm_shard_key_type(s, m->key))
-                    : 0;
+    m->period = 0;
+    if (rc != TSM_OK || !m->aligned)
+        return rc;
+    if (m->dense)
+        return tsm_alignment_dense_period(&m->series, s, m->key, &extent, m->sampler, &m->period,
+                                          err);
+    m->period = tsm_alignment_period(&extent, tsm_shard_key_type(s, m->key));
     return TSM_OK;
 }
 
@@ -392,6 +386,7 @@ struct tsm_key_merger *tsm_key_merger_new(const struct tsm_shard *inputs,
     struct tsm_key_merger *m = tsm_calloc(1, sizeof *m);
     m->inputs = inputs;
     m->scan = tsm_scan_new();
+    m->sampler = tsm_scan_new();
     tsm_fence_walk_begin(&m->walk, fences);
     return m;
 }
@@ -407,6 +402,7 @@ void tsm_key_merger_free(struct tsm_key_merger *m)
     if (!m)
         return;
     tsm_scan_free(m->scan);
+    tsm_scan_free(m->sampler);
     tsm_fence_walk_release(&m->walk);
     tsm_values_release(&m->pending);
     tsm_values_release(&m->spare);

@@ -12,11 +12,11 @@
  *   TSM_BLOCK_POINTS. If the last block would be small, the last two get the same size.
  * - Nothing is joined across a fence.
  * - In an aligned output (store/compact/alignment.h), a block that spans two periods is decoded and
- *   cut, and nothing is joined across periods. A conversion to dense blocks joins them again.
+ *   cut, and nothing is joined across periods. A conversion to dense blocks cuts all anew.
  * - All blocks get a summary. That of a copied block is copied, too; where an input has none, it is
  *   made from the block.
  *
- * The result depends only on the blocks of a key, not on the limits that the caller sets.
+ * The result depends only on the blocks of a series, not on the limits that the caller sets.
  */
 #ifndef TSM_STORE_COMPACTION_KEY_H
 #define TSM_STORE_COMPACTION_KEY_H
