@@ -14,6 +14,7 @@
 #include "codec/decimals.h"
 #include "codec/numbers.h"
 #include "codec/scratch.h"
+#include "codec/time.h"
 #include "codec/vector.h"
 #include "base/banned.h"
 
@@ -330,9 +331,8 @@ int tsm_dense_times(const struct tsm_block_parts *b, size_t n, int64_t *t, struc
     if (!b->time_bytes || !tsm_numbers_decode(&in, b->n, n, next, (uint64_t *)t) ||
         in.p != b->values)
         return tsm_err_set(err, TSM_ECORRUPT, "the times cannot be decoded");
-    for (size_t i = 1; i < n; i++)
-        if (t[i] <= t[i - 1])
-            return tsm_err_set(err, TSM_ECORRUPT, "the times do not ascend");
+    if (!tsm_times_ascend(t, n))
+        return tsm_err_set(err, TSM_ECORRUPT, "the times do not ascend");
     if (n > 0 && (t[0] != b->tmin || (n == b->n && t[n - 1] != b->tmax)))
         return tsm_err_set(err, TSM_ECORRUPT, "first or last time differs from the index");
     return TSM_OK;
@@ -388,10 +388,12 @@ static bool get_dictionary(struct tsm_bytes *in, struct tsm_values *c, size_t n,
     bool sound = get_list(in, c, nwords, nwords, words) && tsm_numbers_decode(in, n, want, 0, of);
     size_t i = 0;
     if (c->type == TSM_STRING) {
+        struct tsm_str *strings = c->v.s;
         for (; sound && i < want && of[i] < nwords; i++)
-            c->v.s[i] = ((struct tsm_str *)words)[of[i]];
+            strings[i] = ((struct tsm_str *)words)[of[i]];
         tsm_free(of);
-        sound = sound && fit_a_block(c->v.s, i);
+        sound = sound &&
+                ((uint64_t)c->text[c->ntext - 1].len * i <= UINT32_MAX || fit_a_block(c->v.s, i));
     } else {
         for (; sound && i < want && of[i] < nwords; i++)
             of[i] = ((uint64_t *)words)[of[i]];

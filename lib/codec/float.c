@@ -153,13 +153,14 @@ static inline size_t get_run(struct gorilla_reader *r, const uint8_t *p, size_t 
                              double *v, size_t i, size_t n)
 {
     unsigned width = 2 + r->meaningful, leading = 64 - r->meaningful - r->trailing;
-    if (r->bad || width > 57) /* eight bytes hold 57 bits at any position */
+    if (r->bad)
         return i;
     uint64_t last = r->last, mask = UINT64_MAX >> (64 - r->meaningful) << r->trailing;
     size_t at = *pos;
     for (; i < n && at >> 3 < safe; i++, at += width) {
         uint64_t w = tsm_get_be64(p + (at >> 3)) << (at & 7);
-        uint64_t value = last ^ (w << 2 >> leading & mask);
+        /* Eight bytes hold 57 bits at any position. */
+        uint64_t value = last ^ ((width > 57 ? window(p, at + 2) : w << 2) >> leading & mask);
         if (w >> 62 != 2 || value == END_OF_STREAM)
             break;
         last = value;

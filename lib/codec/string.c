@@ -7,6 +7,7 @@
 #include "base/banned.h"
 
 enum { SNAPPY = 1 };
+enum { SHORT_RUN = 4, REST = 64 }; /* values */
 
 static int compress(struct tsm_buf *out, const struct tsm_buf *plain, struct tsm_err *err)
 {
@@ -54,6 +55,22 @@ static int uncompress(const uint8_t *p, size_t len, struct tsm_buf *text, struct
     return TSM_OK;
 }
 
+/* Returns how often the `size` bytes before p follow again, at most `most` times. */
+static size_t count_copies(const uint8_t *p, const uint8_t *end, size_t size, size_t most)
+{
+    const uint8_t *at = p;
+    for (uint64_t x, y; end - at >= (ptrdiff_t)sizeof x; at += sizeof x) {
+        memcpy(&x, at, sizeof x);
+        memcpy(&y, at - size, sizeof y);
+        if (x != y)
+            break;
+    }
+    while (at < end && *at == *(at - size))
+        at++;
+    size_t copies = (size_t)(at - p) / size;
+    return copies < most ? copies : most;
+}
+
 int tsm_string_decode(const uint8_t *p, size_t len, struct tsm_buf *text, struct tsm_str *v,
                       size_t n, struct tsm_err *err)
 {
@@ -64,20 +81,29 @@ int tsm_string_decode(const uint8_t *p, size_t len, struct tsm_buf *text, struct
     int rc = uncompress(p + 1, len - 1, text, err);
     if (rc)
         return rc;
-    size_t at = 0;
-    for (size_t i = 0; i < n; i++) {
-        uint64_t size;
-        size_t used = tsm_get_uvarint(text->data + at, text->len - at, &size);
-        if (!used || size > text->len - at - used)
+    const uint8_t *at = text->data, *end = at + text->len;
+    /* Each length waits for the one before it, so runs of equal strings are skipped as a whole.
+     * The search for runs rests for a while after it has failed twice in a row. */
+    for (size_t i = 0, search = 0, failures = 0; i < n;) {
+        uint64_t size = at < end ? *at : 0x80;
+        size_t left = (size_t)(end - at), used = size < 0x80 ? 1 : tsm_get_uvarint(at, left, &size);
+        if (!used || size > left - used)
             return tsm_err_set(err, TSM_ECORRUPT, "strings: value %zu of %zu is cut short", i + 1,
                                n);
-        at += used;
-        v[i] = tsm_str((const char *)text->data + at, (size_t)size);
-        at += (size_t)size;
+        struct tsm_str s = v[i++] = tsm_str((const char *)at + used, (size_t)size);
+        at += used + size;
+        if (i < search)
+            continue;
+        size_t copies = count_copies(at, end, used + size, n - i);
+        at += copies * (used + size);
+        failures = copies < SHORT_RUN ? failures + 1 : 0;
+        while (copies--)
+            v[i++] = s;
+        search = failures > 1 ? i + REST : 0;
     }
-    if (at != text->len)
+    if (at != end)
         return tsm_err_set(err, TSM_ECORRUPT, "strings: %zu bytes after the last of %zu values",
-                           text->len - at, n);
+                           (size_t)(end - at), n);
     return TSM_OK;
 }
 

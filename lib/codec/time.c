@@ -6,6 +6,7 @@
 #include "base/power10.h"
 #include "codec/block.h"
 #include "codec/simple8b.h"
+#include "codec/vector.h"
 #include "base/banned.h"
 
 enum { RAW = 0, SIMPLE8B = 1, RLE = 2 };
@@ -169,10 +170,25 @@ int tsm_time_count(const uint8_t *p, size_t len, size_t *n, struct tsm_err *err)
     return TSM_OK;
 }
 
-static bool ascends(const int64_t *t, size_t n)
+/* Checks whole vectors of steps, from t[0] on. Returns how many steps these are. */
+static TSM_VECTOR size_t check_steps(const int64_t *t, size_t n, bool *ok)
+{
+    tsm_ints all = ~(tsm_ints){0}, before, after;
+    size_t i = 0;
+    for (; i + TSM_LANES < n; i += TSM_LANES) {
+        memcpy(&before, t + i, sizeof before);
+        memcpy(&after, t + i + 1, sizeof after);
+        all &= after > before;
+    }
+    for (size_t k = 0; k < TSM_LANES; k++)
+        *ok &= all[k] != 0;
+    return i;
+}
+
+bool tsm_times_ascend(const int64_t *t, size_t n)
 {
     bool ok = true;
-    for (size_t i = 1; i < n; i++)
+    for (size_t i = 1 + (tsm_vector_pays(n) ? check_steps(t, n, &ok) : 0); i < n; i++)
         ok &= t[i] > t[i - 1];
     return ok;
 }
@@ -206,7 +222,7 @@ int tsm_time_decode(const uint8_t *p, size_t len, int64_t *t, size_t n, struct t
             t[i] = (int64_t)sum;
         }
     }
-    if (!ascends(t, n))
+    if (!tsm_times_ascend(t, n))
         return tsm_err_set(err, TSM_ECORRUPT, "timestamps: not in ascending order");
     return TSM_OK;
 }

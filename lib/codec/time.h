@@ -34,4 +34,7 @@ size_t tsm_time_count_until(const uint8_t *p, size_t len, int64_t until, size_t 
  * tsm_time_count(). */
 bool tsm_time_step(const uint8_t *p, size_t len, int64_t *first, uint64_t *step);
 
+/* Whether each of n times is later than the one before it. */
+bool tsm_times_ascend(const int64_t *t, size_t n);
+
 #endif

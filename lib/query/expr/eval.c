@@ -6,6 +6,8 @@
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/lanes.h"
+#include "codec/repeats.h"
+#include "codec/scratch.h"
 #include "codec/vector.h"
 #include "query/expr/logic.h"
 #include "query/expr/math_call.h"
@@ -173,25 +175,40 @@ static void compare_numbers(const struct tsm_expr_program *p, struct tsm_cells x
             out[i] = value;
 }
 
+static int match_strings(struct run *r, const struct tsm_expr_program *p, struct tsm_cells x,
+                         uint8_t *out)
+{
+    struct tsm_scratch room;
+    size_t n = x.constant ? 1 : r->n;
+    uint32_t *first = tsm_scratch_take(&room, n * sizeof *first);
+    int m = 0;
+    tsm_find_repeats(x.v.s, x.nulls, n, first);
+    for (size_t i = 0; i < n && m >= 0; i++) {
+        if (first[i] == i) {
+            m = x.nulls && x.nulls[i] ? 0 : tsm_regex_match(p->rhs->re, x.v.s[i], r->err);
+            out[i] = (m != 0) == (p->op == TSM_TOK_EQREGEX);
+        } else {
+            out[i] = out[first[i]];
+        }
+    }
+    if (x.constant)
+        memset(out, out[0], r->n);
+    tsm_scratch_release(&room);
+    return m < 0 ? m : TSM_OK;
+}
+
 static int compare_strings(struct run *r, const struct tsm_expr_program *p, struct tsm_cells x,
                            struct tsm_cells y, uint8_t *out)
 {
     size_t n = r->n, xs = !x.constant, ys = !y.constant;
-    if (!p->rhs || p->rhs->step != STEP_REGEX) {
-        bool want = p->op == TSM_TOK_EQ;
-        for (size_t i = 0; i < n; i++)
-            out[i] = tsm_str_eq(x.v.s[i * xs], y.v.s[i * ys]) == want;
-        return TSM_OK;
-    }
-    bool want = p->op == TSM_TOK_EQREGEX;
-    for (size_t i = 0; i < n; i++) {
-        if (x.nulls && x.nulls[i * xs])
-            continue;
-        int m = tsm_regex_match(p->rhs->re, x.v.s[i * xs], r->err);
-        if (m < 0)
-            return m;
-        out[i] = (m != 0) == want;
-    }
+    if (p->rhs && p->rhs->step == STEP_REGEX)
+        return n ? match_strings(r, p, x, out) : TSM_OK;
+    if (xs != ys)
+        tsm_find_word(xs ? x.v.s : y.v.s, n, xs ? *y.v.s : *x.v.s, out);
+    for (size_t i = 0; xs == ys && i < n; i++)
+        out[i] = tsm_str_eq(x.v.s[i * xs], y.v.s[i * ys]);
+    for (size_t i = 0; p->op != TSM_TOK_EQ && i < n; i++)
+        out[i] ^= 1;
     return TSM_OK;
 }
 

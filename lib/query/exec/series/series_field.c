@@ -201,17 +201,23 @@ int tsm_series_field_reuse(struct tsm_series_field *f, size_t sharers, struct ts
 
 /* ---- cells ----------------------------------------------------------------------------------- */
 
+static inline void copy_sized(char *to, const char *from, size_t first, size_t size,
+                              const uint16_t *chosen, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        memmove(to + i * size, from + (chosen[i] - first) * size, size);
+}
+
 /* Copies the chosen cells, of which `from` begins with number `first`. `to` may be `from`. */
 static void copy_chosen(char *to, const char *from, size_t first, size_t size,
                         const uint16_t *chosen, size_t n)
 {
-    if (size == 8) {
-        for (size_t i = 0; i < n; i++)
-            memmove(to + i * 8, from + (chosen[i] - first) * 8, 8);
-        return;
-    }
-    for (size_t i = 0; i < n; i++)
-        memmove(to + i * size, from + (chosen[i] - first) * size, size);
+    if (size == 8) /* a constant size needs no call */
+        copy_sized(to, from, first, 8, chosen, n);
+    else if (size == 1)
+        copy_sized(to, from, first, 1, chosen, n);
+    else
+        copy_sized(to, from, first, sizeof(struct tsm_str), chosen, n);
 }
 
 static int64_t time_at(struct tsm_row_times at, size_t i)
@@ -302,6 +308,23 @@ int tsm_series_field_cells(struct tsm_series_field *f, struct tsm_row_times at,
     *cells = (struct tsm_cells){
         .type = f->type, .v.p = f->room, .nulls = found < at.n ? nulls : NULL};
     return code;
+}
+
+void tsm_list_chosen(const uint8_t *mask, size_t n, uint16_t *chosen)
+{
+    size_t i = 0;
+    for (uint64_t eight; i + sizeof eight <= n; i += sizeof eight) {
+        memcpy(&eight, mask + i, sizeof eight);
+        if (eight == 0)
+            continue;
+#pragma GCC unroll 8
+        for (size_t k = 0; k < sizeof eight; k++) {
+            *chosen = (uint16_t)(i + k);
+            chosen += mask[i + k];
+        }
+    }
+    for (; i < n; chosen += mask[i++])
+        *chosen = (uint16_t)i;
 }
 
 void tsm_series_field_choose(struct tsm_series_field *f, const uint16_t *chosen, size_t n,

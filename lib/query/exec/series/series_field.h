@@ -52,6 +52,8 @@ int tsm_series_field_seek(struct tsm_series_field *f, int64_t t, struct tsm_err 
  * current batch if the batch reaches the last of these times, or is the field's final batch. */
 int tsm_series_field_cells(struct tsm_series_field *f, struct tsm_row_times at,
                            struct tsm_cells *cells, struct tsm_err *err);
+/* Lists the indexes of the ones among n bytes that are 0 or 1. `chosen` has room for n. */
+void tsm_list_chosen(const uint8_t *mask, size_t n, uint16_t *chosen);
 /* Reduces a result of tsm_series_field_cells() to the n rows whose indexes are in `chosen`. */
 void tsm_series_field_choose(struct tsm_series_field *f, const uint16_t *chosen, size_t n,
                              struct tsm_cells *cells);

@@ -524,10 +524,7 @@ static int apply_filter(struct tsm_row_reader *r, struct tsm_row_times *at, stru
     at->n = count < r->left ? count : r->left;
     if (code || count == 0 || count == all)
         return code;
-    for (size_t i = 0, n = 0; n < at->n; i++) {
-        r->chosen[n] = (uint16_t)i;
-        n += r->mask[i] != 0;
-    }
+    tsm_list_chosen(r->mask, all, r->chosen);
     at->chosen = r->chosen;
     for (struct tsm_series_field *f = r->open; f < r->open + r->ntested; f++)
         tsm_series_field_choose(f, at->chosen, at->n, &r->vecs[f->field]);
