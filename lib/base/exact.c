@@ -161,20 +161,13 @@ static inline pair two_sum(pair *s, pair x)
     return error;
 }
 
-static inline double two_sum_one(double *s, double x)
-{
-    double sum = *s + x, virtual = sum - *s, error = (*s - (sum - virtual)) + (x - virtual);
-    *s = sum;
-    return error;
-}
-
 /* As add_fast(), one value at a time. */
 static inline bool add_few(struct tsm_exact *s, const double *v, size_t n)
 {
     double high = s->high, low = s->low;
     bool lost = false;
     for (size_t i = 0; i < n; i++) {
-        double rest = two_sum_one(&low, two_sum_one(&high, v[i]));
+        double rest = tsm_two_sum(&low, tsm_two_sum(&high, v[i]));
         lost |= rest != 0; /* also NaN, of what is not finite */
     }
     if (lost)
@@ -199,8 +192,8 @@ static bool add_fast(struct tsm_exact *s, const double *v, size_t n)
     }
     if (i < n)
         lost |= two_sum(&low, two_sum(&high, (pair){v[i], 0})) != 0;
-    double h = high[0], l = low[0], error = two_sum_one(&h, high[1]);
-    double rest = two_sum_one(&l, low[1]), other = two_sum_one(&l, error);
+    double h = high[0], l = low[0], error = tsm_two_sum(&h, high[1]);
+    double rest = tsm_two_sum(&l, low[1]), other = tsm_two_sum(&l, error);
     if (lost[0] | lost[1] || rest != 0 || other != 0)
         return false;
     s->high = h;
@@ -285,7 +278,7 @@ double tsm_exact_value(const struct tsm_exact *s)
 
 size_t tsm_exact_parts(const struct tsm_exact *s, double *parts, size_t most)
 {
-    double first = s->high, second = two_sum_one(&first, s->low);
+    double first = s->high, second = tsm_two_sum(&first, s->low);
     if (!s->wide && isfinite(first) && most >= 2) { /* nearly always */
         parts[0] = first;
         parts[1] = second;

@@ -26,6 +26,27 @@ struct tsm_exact {
 
 /* Adds n values. The arena is for the rare sums that need it, and lives as long as s. */
 void tsm_exact_add(struct tsm_exact *s, const double *v, size_t n, struct tsm_arena *a);
+
+/* Adds x to *s, and returns what the rounding has lost. */
+static inline double tsm_two_sum(double *s, double x)
+{
+    double sum = *s + x, virtual = sum - *s, error = (*s - (sum - virtual)) + (x - virtual);
+    *s = sum;
+    return error;
+}
+
+/* As tsm_exact_add() for one value, nearly always without a call. */
+static inline void tsm_exact_add_one(struct tsm_exact *s, double v, struct tsm_arena *a)
+{
+    double high = s->high, low = s->low;
+    if (tsm_two_sum(&low, tsm_two_sum(&high, v)) == 0) {
+        s->high = high;
+        s->low = low;
+    } else {
+        tsm_exact_add(s, &(double){v}, 1, a);
+    }
+}
+
 /* Adds another sum, which stays as it is. */
 void tsm_exact_join(struct tsm_exact *s, const struct tsm_exact *x, struct tsm_arena *a);
 /* Adds the integer high * 2^64 + low. Its size is at most 2^100. */

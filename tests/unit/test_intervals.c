@@ -377,6 +377,26 @@ static void make_series_query(struct tsm_buf *q)
     tsm_buf_printf(q, " fill(%s)%s", ONE_OF(fills), nested ? ") GROUP BY k" : "");
 }
 
+/* Several ranks of one field, or about one value of each series in an interval. */
+static void make_fine_query(struct tsm_buf *q)
+{
+    static const char *const ranks[] = {
+        "median(v)",         "percentile(v, 95)", "percentile(v, 5)",      "median(i)",
+        "percentile(i, 70)", "count(v)",          "difference(median(v))", "mode(v)"};
+    static const char *const folds[] = {"mean(v)",   "sum(v)",    "mean(i)",  "count(v)",
+                                        "min(v)",    "max(i)",    "first(v)", "last(i)",
+                                        "spread(v)", "stddev(v)", "sum(c)"};
+    static const char *const lengths[] = {"5m", "7m, 1m", "20m", "1h", "1d"};
+    bool ranked = below(2);
+    tsm_buf_puts(q, "SELECT ");
+    for (unsigned n = 2 + below(3); n--;)
+        tsm_buf_printf(q, "%s%s", ranked ? ONE_OF(ranks) : ONE_OF(folds), n ? ", " : "");
+    tsm_buf_printf(q, " FROM m WHERE %s", below(3) ? "true" : "i < 3");
+    add_range(q);
+    tsm_buf_printf(q, " GROUP BY time(%s) fill(none)", lengths[below(3) + 2 * ranked]);
+    tsm_buf_puts(q, below(3) ? "" : " ORDER BY time DESC");
+}
+
 /* ---- asking ---------------------------------------------------------------------------------- */
 
 static atomic_uint ever_used;
@@ -464,6 +484,13 @@ static void split_measurement(void **state)
 {
     (void)state;
     compare(make_query, true, 300);
+}
+
+static void ranks_and_sparse_values(void **state)
+{
+    (void)state;
+    compare(make_fine_query, false, 60);
+    compare(make_fine_query, true, 20);
 }
 
 static void one_series_per_group(void **state)
@@ -725,6 +752,7 @@ int main(void)
                                        cmocka_unit_test(extremes_pass_over_worse_series),
                                        cmocka_unit_test(the_limit_only_counts),
                                        cmocka_unit_test(one_series_per_group),
+                                       cmocka_unit_test(ranks_and_sparse_values),
                                        cmocka_unit_test(each_optimization_has_run)};
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

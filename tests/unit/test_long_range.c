@@ -166,6 +166,7 @@ static void combinations(void **state)
     static const char *const lists[] = {
         "stddev(v), mean(v), mode(s), difference(median(v)), count(distinct(v))",
         "percentile(v, 90), k",
+        "percentile(v, 90), median(v), difference(median(v)), percentile(v, 10)",
         "top(v, 3), k",
         "distinct(s)",
     };

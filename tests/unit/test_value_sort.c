@@ -157,10 +157,75 @@ static void rank_in_passes(void **state)
     }
 }
 
+static void selection_is_a_place_of_the_sort(void **state)
+{
+    static struct tsm_value_item items[MOST];
+    static union tsm_num v[MOST];
+    unsigned seed = 4;
+    (void)state;
+    for (int round = 0; round < 600; round++) {
+        enum tsm_type type = numbers[round % 3];
+        size_t n = 1 + (size_t)rand_r(&seed) % (round % 2 ? 20 : 1000);
+        size_t at = (size_t)rand_r(&seed) % n;
+        uint64_t sum = 0;
+        fill(items, n, &seed);
+        for (size_t i = 0; i < n; i++) {
+            v[i] = as_type(type, items[i].v.f - 40);
+            if (type != TSM_FLOAT && round % 5 == 0 && i % 3)
+                v[i].u = type == TSM_INTEGER ? INT64_MAX : UINT64_MAX;
+            items[i].v = v[i];
+            sum += v[i].u;
+        }
+        tsm_select_value(v, n, at, type);
+        tsm_sort_values(items, n, type, NULL);
+        assert_int_equal(v[at].u, items[at].v.u);
+        for (size_t i = 0; i < n; sum -= v[i++].u)
+            assert_false(i < at ? tsm_num_less(type, v[at], v[i])
+                                : tsm_num_less(type, v[i], v[at]));
+        assert_int_equal(sum, 0);
+    }
+}
+
+/* Small and large tables, and integers inside and outside of the bitmap. */
+static void a_set_keeps_each_value_once(void **state)
+{
+    enum { N = 60000, PIECE = 600 };
+    static union tsm_num v[N], kept[N];
+    static int64_t t[N], times[N], earliest[N];
+    unsigned seed = 5;
+    (void)state;
+    for (int round = 0; round < 24; round++) {
+        struct tsm_value_set set = {.type = numbers[round % 3], .any_time = round / 3 % 2};
+        int kinds = round / 6 % 2 ? N : 700, apart = round / 12 ? 997 : 1;
+        size_t different = 0;
+        memset(earliest, 0, sizeof earliest);
+        for (size_t i = 0; i < N; i++) {
+            int x = rand_r(&seed) % kinds;
+            v[i] = set.type == TSM_FLOAT ? (union tsm_num){.f = (x - 9) * apart}
+                                         : (union tsm_num){.i = (int64_t)(x - 9) * apart};
+            t[i] = 1 + rand_r(&seed) % 1000;
+            different += !earliest[x];
+            earliest[x] = earliest[x] && earliest[x] < t[i] ? earliest[x] : t[i];
+        }
+        for (size_t i = 0; i < N; i += PIECE)
+            tsm_value_set_add(&set, t + i, v + i, PIECE, times, kept);
+        assert_int_equal(set.n, different);
+        for (size_t i = 0; i < set.n; i++) {
+            int64_t x = (set.type == TSM_FLOAT ? (int64_t)kept[i].f : kept[i].i) / apart + 9;
+            assert_true(set.any_time ? earliest[x] != 0 : times[i] == earliest[x]);
+            earliest[x] = 0;
+        }
+        tsm_value_set_release(&set);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_place), cmocka_unit_test(same_exchanges),
-        cmocka_unit_test(merge_in_lockstep), cmocka_unit_test(rank_in_passes)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(one_place),
+                                       cmocka_unit_test(same_exchanges),
+                                       cmocka_unit_test(merge_in_lockstep),
+                                       cmocka_unit_test(rank_in_passes),
+                                       cmocka_unit_test(selection_is_a_place_of_the_sort),
+                                       cmocka_unit_test(a_set_keeps_each_value_once)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -266,6 +266,8 @@ static const struct {
     [TSM_USE_STORE_PUSHDOWN] = {"store_pushdown", can_read_in_parts},
     [TSM_USE_FIELD_PROJECTION] = {"field_projection", NULL},
     [TSM_USE_UNMERGED_SERIES] = {"unmerged_series", needs_no_merge},
+    [TSM_USE_INTERVAL_SCATTER] = {"interval_scatter", NULL},
+    [TSM_USE_SHARED_VALUES] = {"shared_values", NULL},
     [TSM_USE_BLOCK_AGGREGATION] = {"block_aggregation", NULL},
     [TSM_USE_BUFFERED_AGGREGATION] = {"buffered_aggregation", NULL},
     [TSM_USE_ROW_AGGREGATION] = {"row_aggregation", NULL},

@@ -323,64 +323,80 @@ void tsm_sort_points(struct tsm_value_item *items, const int64_t *times, size_t 
 
 /* ---- selection ------------------------------------------------------------------------------- */
 
-#define SELECT(name, T, member)                                                          \
-    static void name(union tsm_num *v, size_t n, size_t k)                               \
-    {                                                                                    \
-        size_t lo = 0, hi = n - 1;                                                       \
-        while (hi - lo > 2) {                                                            \
-            size_t mid = lo + (hi - lo) / 2;                                             \
-            T x = v[lo].member, y = v[mid].member, z = v[hi].member;                     \
-            T pivot = x < y ? (y < z ? y : x < z ? z : x) : (x < z ? x : y < z ? z : y); \
-            size_t i = lo, j = hi;                                                       \
-            for (;;) {                                                                   \
-                while (v[i].member < pivot)                                              \
-                    i++;                                                                 \
-                while (pivot < v[j].member)                                              \
-                    j--;                                                                 \
-                if (i >= j)                                                              \
-                    break;                                                               \
-                union tsm_num t = v[i];                                                  \
-                v[i++] = v[j];                                                           \
-                v[j--] = t;                                                              \
-            }                                                                            \
-            if (k <= j)                                                                  \
-                hi = j;                                                                  \
-            else                                                                         \
-                lo = j + 1;                                                              \
-        }                                                                                \
-        for (size_t i = lo + 1; i <= hi; i++)                                            \
-            for (size_t j = i; j > lo && v[j].member < v[j - 1].member; j--) {           \
-                union tsm_num t = v[j];                                                  \
-                v[j] = v[j - 1];                                                         \
-                v[j - 1] = t;                                                            \
-            }                                                                            \
-    }
+/* An unsigned integer that sorts like the number, with -0 before 0: the order of rank.h. */
+INLINE uint64_t key_of(enum tsm_type type, union tsm_num v)
+{
+    uint64_t sign = UINT64_C(1) << 63;
+    return type == TSM_UNSIGNED ? v.u : v.u ^ (sign | (type == TSM_FLOAT ? 0 - (v.u >> 63) : 0));
+}
 
-SELECT(select_float, double, f)
-SELECT(select_integer, int64_t, i)
-SELECT(select_unsigned, uint64_t, u)
+/* Moves the numbers with keys below the bound to the front, and returns how many there are. It has
+ * no branch that depends on them. */
+INLINE size_t split_below(union tsm_num *v, size_t n, enum tsm_type type, uint64_t bound)
+{
+    size_t below = 0;
+    for (size_t i = 0; i < n; i++) {
+        union tsm_num x = v[i];
+        v[i] = v[below];
+        v[below] = x;
+        below += key_of(type, x) < bound;
+    }
+    return below;
+}
+
+INLINE void select_by_keys(union tsm_num *v, size_t n, size_t k, enum tsm_type type)
+{
+    for (uint64_t random = n; n > 1;) {
+        uint64_t x[3];
+        for (size_t i = 0; i < 3; i++) { /* fixed places would suit some waves badly */
+            random = random * 6364136223846793005u + 1442695040888963407u;
+            x[i] = key_of(type, v[(size_t)((unsigned __int128)random * n >> 64)]);
+        }
+        uint64_t low = x[0] < x[1] ? x[0] : x[1], high = x[0] < x[1] ? x[1] : x[0];
+        uint64_t pivot = x[2] < low ? low : x[2] > high ? high : x[2];
+        size_t done = split_below(v, n, type, pivot);
+        if (k < done) {
+            n = done;
+            continue;
+        }
+        if (done == 0) /* the pivot is the smallest, so its equals are set aside */
+            done = pivot == UINT64_MAX ? n : split_below(v, n, type, pivot + 1);
+        if (k < done)
+            return;
+        v += done;
+        n -= done;
+        k -= done;
+    }
+}
 
 void tsm_select_value(union tsm_num *v, size_t n, size_t k, enum tsm_type type)
 {
-    if (type == TSM_FLOAT)
-        select_float(v, n, k);
-    else if (type == TSM_INTEGER)
-        select_integer(v, n, k);
-    else
-        select_unsigned(v, n, k);
+    if (n <= TSM_SORTED_STABLY) {
+        for (size_t i = 1; i < n; i++) {
+            union tsm_num x = v[i];
+            size_t at = i;
+            for (; at && tsm_num_less(type, x, v[at - 1]); at--)
+                v[at] = v[at - 1];
+            v[at] = x;
+        }
+    } else if (type == TSM_FLOAT) {
+        select_by_keys(v, n, k, TSM_FLOAT);
+    } else if (type == TSM_INTEGER) {
+        select_by_keys(v, n, k, TSM_INTEGER);
+    } else {
+        select_by_keys(v, n, k, TSM_UNSIGNED);
+    }
 }
 
 /* ---- distinct values ------------------------------------------------------------------------- */
 
-static inline uint64_t hash_num(enum tsm_type type, union tsm_num v)
+/* The top bits of this product spread a range of integers evenly, without collisions. */
+INLINE size_t slot_of(enum tsm_type type, union tsm_num v, int shift)
 {
-    if (type == TSM_STRING)
-        return tsm_hash(*v.s);
     if (type == TSM_FLOAT && v.f == 0)
         v.f = 0; /* minus zero is equal */
-    uint64_t x = v.u ^ v.u >> 32;
-    x *= 0x9E3779B97F4A7C15u;
-    return x >> 32;
+    uint64_t x = type == TSM_STRING ? tsm_hash(*v.s) : v.u ^ v.u >> 32;
+    return x * 0x9E3779B97F4A7C15u >> shift;
 }
 
 static inline bool is_same(enum tsm_type type, union tsm_num x, union tsm_num y)
@@ -397,45 +413,94 @@ static void table_grow(struct tsm_value_set *h, enum tsm_type type, const union 
     tsm_free(h->slots);
     h->slots = tsm_calloc(size, sizeof *h->slots);
     h->mask = size - 1;
+    h->shift = __builtin_clzll(h->mask);
     for (size_t i = 0; i < n; i++) {
-        size_t at = hash_num(type, v[i]) & h->mask;
+        size_t at = slot_of(type, v[i], h->shift);
         while (h->slots[at])
             at = (at + 1) & h->mask;
         h->slots[at] = (uint32_t)i + 1;
     }
 }
 
-void tsm_value_set_add(struct tsm_value_set *d, const int64_t *t, const union tsm_num *v, size_t n,
-                       int64_t *tt, union tsm_num *tv)
+INLINE void add_to_table(struct tsm_value_set *d, enum tsm_type type, const int64_t *t,
+                         const union tsm_num *v, size_t n, int64_t *tt, union tsm_num *tv)
 {
-    enum { SMALL = 1 << 14 }; /* slots; such a table is kept emptier, as collisions cost most */
-    enum tsm_type type = d->type;
-    if (!d->slots)
-        table_grow(d, type, NULL, 0);
+    enum { SMALL = 1 << 16 }; /* slots; such a table is kept emptier, as collisions cost most */
+    enum { AHEAD = 16 };      /* values; a larger table is not in the processor's cache */
+    struct tsm_value_set s = *d;
     for (size_t i = 0; i < n; i++) {
-        size_t at = hash_num(type, v[i]) & d->mask;
-        while (d->slots[at] && !is_same(type, tv[d->slots[at] - 1], v[i]))
-            at = (at + 1) & d->mask;
-        if (d->slots[at]) {
-            size_t known = d->slots[at] - 1;
-            if (d->latest ? t[i] <= tt[known] : t[i] >= tt[known])
+        if (s.mask >= SMALL && type != TSM_STRING && i + 2 * AHEAD < n) {
+            uint32_t soon = s.slots[slot_of(type, v[i + AHEAD], s.shift)];
+            __builtin_prefetch(&s.slots[slot_of(type, v[i + 2 * AHEAD], s.shift)]);
+            __builtin_prefetch(&tv[soon - (soon != 0)]);
+        }
+        size_t at = slot_of(type, v[i], s.shift);
+        while (s.slots[at] && !is_same(type, tv[s.slots[at] - 1], v[i]))
+            at = (at + 1) & s.mask;
+        if (s.slots[at]) {
+            size_t known = s.slots[at] - 1;
+            if (s.any_time || (s.latest ? t[i] <= tt[known] : t[i] >= tt[known]))
                 continue;
             tt[known] = t[i];
             if (type == TSM_FLOAT) /* the sign of a zero */
                 tv[known] = v[i];
             continue;
         }
-        tt[d->n] = t[i];
-        tv[d->n++] = v[i];
-        d->slots[at] = (uint32_t)d->n;
-        if ((d->mask < SMALL ? 4 : 2) * d->n > d->mask)
-            table_grow(d, type, tv, d->n);
+        tt[s.n] = t[i];
+        tv[s.n++] = v[i];
+        s.slots[at] = (uint32_t)s.n;
+        if ((s.mask < SMALL ? 4 : 2) * s.n > s.mask) {
+            d->n = s.n;
+            table_grow(d, type, tv, s.n);
+            s = *d;
+        }
     }
+    d->n = s.n;
+}
+
+/* Integers mostly lie close together. Those that a bitmap has seen need not be looked up. */
+static void add_unseen(struct tsm_value_set *d, const int64_t *t, const union tsm_num *v, size_t n,
+                       int64_t *tt, union tsm_num *tv)
+{
+    enum { BITS = 1 << 18 };
+    if (!d->seen) {
+        d->seen = tsm_calloc(BITS / 64, sizeof *d->seen);
+        d->least = v[0].u - BITS / 2;
+    }
+    uint64_t *seen = d->seen, least = d->least;
+    for (size_t i = 0, end; i < n; i = end) {
+        uint64_t at = v[i].u - least;
+        end = i + 1;
+        if (at < BITS && seen[at / 64] >> at % 64 & 1)
+            continue;
+        if (at < BITS)
+            seen[at / 64] |= UINT64_C(1) << at % 64;
+        while (end < n && v[end].u - least >= BITS)
+            end++;
+        add_to_table(d, TSM_INTEGER, t + i, v + i, end - i, tt, tv);
+    }
+}
+
+void tsm_value_set_add(struct tsm_value_set *d, const int64_t *t, const union tsm_num *v, size_t n,
+                       int64_t *tt, union tsm_num *tv)
+{
+    enum { MANY = 512 }; /* values at once: they pay for clearing a bitmap */
+    if (!d->slots)
+        table_grow(d, d->type, NULL, 0);
+    if (d->type == TSM_FLOAT)
+        add_to_table(d, TSM_FLOAT, t, v, n, tt, tv);
+    else if (d->type == TSM_STRING)
+        add_to_table(d, TSM_STRING, t, v, n, tt, tv);
+    else if (d->any_time && (d->seen || n >= MANY))
+        add_unseen(d, t, v, n, tt, tv);
+    else
+        add_to_table(d, TSM_INTEGER, t, v, n, tt, tv);
 }
 
 void tsm_value_set_release(struct tsm_value_set *d)
 {
     tsm_free(d->slots);
+    tsm_free(d->seen);
     *d = (struct tsm_value_set){0};
 }
 

@@ -27,8 +27,10 @@ void tsm_sort_values_to(struct tsm_value_item *items, size_t n, enum tsm_type ty
 void tsm_sort_points(struct tsm_value_item *items, const int64_t *times, size_t n,
                      enum tsm_type type);
 
+enum { TSM_SORTED_STABLY = 12 }; /* so few values keep their order where they are equal, as in Go */
+
 /* Puts the k-th smallest of n numbers (k < n) at v[k]. No larger number is before it, and no
- * smaller one behind it. */
+ * smaller one behind it. Among more than TSM_SORTED_STABLY numbers, -0 is smaller than 0. */
 void tsm_select_value(union tsm_num *v, size_t n, size_t k, enum tsm_type type);
 
 /* Removes repeated values from n values. Each one that stays has the earliest of its times, or the
@@ -37,13 +39,17 @@ void tsm_select_value(union tsm_num *v, size_t n, size_t k, enum tsm_type type);
 size_t tsm_distinct_values(enum tsm_type type, bool latest, const int64_t *t,
                            const union tsm_num *v, size_t n, int64_t *tt, union tsm_num *tv);
 
-/* The same for values that come in pieces. Zero it, and set the first two members. */
+/* The same for values that come in pieces. Zero it, and set the first three members. */
 struct tsm_value_set {
     enum tsm_type type;
     bool latest;
+    bool any_time;   /* the values are only counted, so each may keep any of its times */
     size_t n;        /* values that have stayed */
     uint32_t *slots; /* number of a value + 1; 0: free. Open addressing */
     size_t mask;
+    int shift;      /* of a hash, to make it a slot */
+    uint64_t *seen; /* a bit for each integer from `least` on, set only if it has stayed; or NULL */
+    uint64_t least;
 };
 /* tt and tv have the d->n values so far, and room for n more. */
 void tsm_value_set_add(struct tsm_value_set *d, const int64_t *t, const union tsm_num *v, size_t n,

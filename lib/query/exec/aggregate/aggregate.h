@@ -223,6 +223,9 @@ struct tsm_agg_reducer {
     const struct tsm_agg_source *sources; /* subqueries; or NULL */
     size_t from, to;                      /* range of members of w, or of sources */
     struct tsm_agg_cut *cut;              /* w has only a part of the time of its shards; or NULL */
+    /* The next call that gets its points from the same values, while these are reduced; or NULL.
+     * Only with intervals: see `keepers` in shards_fold.h. */
+    struct tsm_agg_reducer *sharer;
 };
 void tsm_agg_reduce_points(struct tsm_agg_reducer *k);                     /* aggregate_points.c */
 int tsm_agg_reduce_values(struct tsm_agg_reducer *k, struct tsm_err *err); /* aggregate_values.c */

@@ -6,11 +6,38 @@
 #include "base/alloc.h"
 #include "base/banned.h"
 
+/* Also makes the points of the later calls that share the values of this one. */
+static int reduce_shared(struct tsm_agg_reducer k, struct tsm_err *err)
+{
+    const struct tsm_agg_wave *w = k.w;
+    size_t n = 0;
+    if (!k.r->c->interval)
+        return tsm_agg_reduce_values(&k, err);
+    if (w->keepers[k.call] != k.call)
+        return TSM_OK;
+    for (uint32_t c = w->next[k.call]; c != UINT32_MAX; c = w->next[c])
+        n += w->keepers[c] == k.call;
+    struct tsm_agg_reducer *sharers = n ? tsm_realloc_array(NULL, n, sizeof *sharers) : NULL;
+    struct tsm_agg_reducer *last = &k, alone = k;
+    for (uint32_t c = w->next[k.call]; n; c = w->next[c]) {
+        if (w->keepers[c] != k.call)
+            continue;
+        last = last->sharer = &sharers[--n];
+        *last = alone;
+        last->call = c;
+        last->c += c - k.call;
+        last->out += c - k.call;
+    }
+    int code = tsm_agg_reduce_values(&k, err);
+    tsm_free(sharers);
+    return code;
+}
+
 static int reduce_call(struct tsm_agg_reducer *k, struct tsm_err *err)
 {
     int code = TSM_OK;
     if (k->c->method == TSM_AGG_VALUES)
-        code = tsm_agg_reduce_values(k, err);
+        code = reduce_shared(*k, err);
     else if (k->c->method != TSM_AGG_NONE)
         tsm_agg_reduce_points(k);
     if (!code && k->c->call->nsteps && k->c->fn != TSM_FN_RAW)

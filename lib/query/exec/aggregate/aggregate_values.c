@@ -58,9 +58,9 @@ static double as_float(enum tsm_type type, union tsm_num v)
     return type == TSM_FLOAT ? v.f : type == TSM_INTEGER ? (double)v.i : (double)v.u;
 }
 
-static union tsm_num median(union tsm_num *v, size_t n, enum tsm_type type)
+/* v[n / 2] has been selected. */
+static union tsm_num median(const union tsm_num *v, size_t n, enum tsm_type type)
 {
-    tsm_select_value(v, n, n / 2, type);
     union tsm_num hi = v[n / 2], out = {.f = as_float(type, hi)};
     if (n % 2)
         return out;
@@ -75,6 +75,24 @@ static union tsm_num median(union tsm_num *v, size_t n, enum tsm_type type)
     else
         out.f = (double)lo.u + (double)(hi.u - lo.u) / 2;
     return out;
+}
+
+/* Adds the median() or percentile() of n values to the result of k, and to those of the calls that
+ * share its values. A selection splits the values, so the next one needs only one side. */
+static void reduce_ranks(struct tsm_agg_reducer *k, int64_t t, union tsm_num *v, size_t n)
+{
+    for (size_t last = SIZE_MAX; k; k = k->sharer) {
+        bool middle = k->c->fn == TSM_FN_MEDIAN;
+        size_t at = middle ? n / 2 : tsm_percentile_at(n, k->c->call->percentile);
+        size_t from = last < at ? last : 0, to = last < n && last > at ? last : n;
+        if (to - from <= TSM_SORTED_STABLY) { /* the sign of a zero must not depend on the side */
+            from = 0;
+            to = n;
+        }
+        tsm_select_value(v + from, to - from, at - from, k->c->type);
+        tsm_agg_add_result(k, t, middle ? median(v, n, k->c->type) : v[at], NULL);
+        last = at;
+    }
 }
 
 /* The most frequent value. If there are several, influxd's comparison of times decides: it compares
@@ -295,18 +313,13 @@ static void reduce_run(struct values *g, int64_t window, size_t from, size_t to)
         reduce_sorted(g, t, from, to, at);
         return;
     }
-    union tsm_num *v = tsm_realloc_array(NULL, n, sizeof *v), out;
+    union tsm_num *v = tsm_realloc_array(NULL, n, sizeof *v);
     for (size_t i = 0; i < n; i++)
         v[i] = value_at(g, g->order[from + i]);
-    if (tsm_fold_has_moments(fn)) {
-        out = tsm_fold_all(fn, k->c->type, v, n);
-    } else if (fn == TSM_FN_MEDIAN) {
-        out = median(v, n, k->c->type);
-    } else {
-        tsm_select_value(v, n, at, k->c->type);
-        out = v[at];
-    }
-    tsm_agg_add_result(k, t, out, NULL);
+    if (tsm_fold_has_moments(fn))
+        tsm_agg_add_result(k, t, tsm_fold_all(fn, k->c->type, v, n), NULL);
+    else
+        reduce_ranks(k, t, v, n);
     tsm_free(v);
 }
 
@@ -315,14 +328,11 @@ static void reduce_untimed(struct values *g)
 {
     struct tsm_agg_reducer *k = g->k;
     union tsm_num *v = tsm_realloc_array(NULL, g->n, sizeof *v);
-    size_t n = 0, at = tsm_percentile_at(g->n, k->c->call->percentile);
+    size_t n = 0;
     for (const struct tsm_agg_part *p = g->parts; p < g->parts + g->nparts; p++)
         for (size_t i = 0; i < p->n; i++)
             v[n++] = p->v[i];
-    if (k->c->fn == TSM_FN_PERCENTILE)
-        tsm_select_value(v, n, at, k->c->type);
-    tsm_agg_add_result(k, tsm_agg_shown_time(k, TSM_TIME_MIN),
-                       k->c->fn == TSM_FN_MEDIAN ? median(v, n, k->c->type) : v[at], NULL);
+    reduce_ranks(k, tsm_agg_shown_time(k, TSM_TIME_MIN), v, n);
     tsm_free(v);
 }
 

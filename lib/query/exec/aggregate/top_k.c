@@ -8,6 +8,8 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "codec/extreme.h"
+#include "codec/repeats.h"
+#include "codec/scratch.h"
 #include "base/banned.h"
 
 static void append(struct tsm_agg_state *to, int64_t t, union tsm_num v)
@@ -54,18 +56,36 @@ static void add_distinct(struct tsm_value_set *d, const int64_t *t, const union 
 }
 
 /* For strings and booleans. Only a new string is copied. */
-static void add_converted(struct tsm_value_set *d, const int64_t *t, const void *v, size_t n,
+static void add_converted(struct tsm_value_set *d, int64_t t, const void *v, size_t i,
                           struct tsm_agg_state *to, struct tsm_arena *text)
 {
-    for (size_t i = 0; i < n; i++) {
-        size_t had = to->n;
-        union tsm_num one = d->type == TSM_STRING
-                                ? (union tsm_num){.s = (const struct tsm_str *)v + i}
-                                : tsm_num_at(d->type, v, i, NULL);
-        add_distinct(d, t + i, &one, 1, to);
-        if (to->n > had)
-            to->v[had] = tsm_num_at(d->type, v, i, text);
+    size_t had = to->n;
+    union tsm_num one = d->type == TSM_STRING ? (union tsm_num){.s = (const struct tsm_str *)v + i}
+                                              : tsm_num_at(d->type, v, i, NULL);
+    add_distinct(d, &t, &one, 1, to);
+    if (to->n > had)
+        to->v[had] = tsm_num_at(d->type, v, i, text);
+}
+
+/* Adds each of the different strings or booleans once, with the one of its times that counts. */
+static void add_words(struct tsm_value_set *d, const int64_t *t, const void *v, size_t n,
+                      struct tsm_agg_state *to, struct tsm_arena *text)
+{
+    struct tsm_scratch room;
+    uint32_t *first = tsm_scratch_take(&room, 2 * n * sizeof *first), *last = first + n;
+    if (d->type == TSM_STRING) {
+        tsm_find_repeats(v, NULL, n, first);
+    } else {
+        const uint8_t *b = v, *other = memchr(b, !b[0], n);
+        for (size_t i = 0; i < n; i++)
+            first[i] = b[i] == b[0] ? 0 : (uint32_t)(other - b);
     }
+    for (size_t i = 0; i < n && d->latest; i++)
+        last[first[i]] = (uint32_t)i;
+    for (size_t i = 0; i < n; i++)
+        if (first[i] == i)
+            add_converted(d, t[d->latest ? last[i] : i], v, i, to, text);
+    tsm_scratch_release(&room);
 }
 
 void tsm_agg_top_k_add(struct tsm_agg_top_k *s, const struct tsm_agg_call *c, bool descending,
@@ -75,12 +95,13 @@ void tsm_agg_top_k_add(struct tsm_agg_top_k *s, const struct tsm_agg_call *c, bo
     s->open = true;
     s->seen.type = c->type;
     s->seen.latest = descending;
+    s->seen.any_time = c->call->count_distinct && c->fn != TSM_FN_SUM_HLL;
     if (c->best)
         add_best(&s->best, c, t, v, n, to);
     else if (tsm_type_is_number(c->type))
         add_distinct(&s->seen, t, v, n, to);
     else
-        add_converted(&s->seen, t, v, n, to, text);
+        add_words(&s->seen, t, v, n, to, text);
 }
 
 static int compare_times(const void *x, const void *y)

@@ -66,7 +66,10 @@ struct tsm_agg_wave {
     /* per call: the next call that reads the same values; UINT32_MAX: there is none */
     uint32_t *next;
     bool *leads; /* per call: whether it is the first one that reads these values */
-    size_t per;  /* series per task */
+    /* Per call: the call whose state has its values. That is the call itself, except that all
+     * median() and percentile() of the same values use the state of the first one. */
+    uint32_t *keepers;
+    size_t per; /* series per task */
     struct tsm_agg_task *tasks;
     size_t ntasks;
     int64_t base; /* start of the first interval, for dense arrays */
@@ -131,9 +134,11 @@ static inline bool tsm_agg_is_alone(const struct tsm_agg_wave *w, const struct t
 /* For tsm_agg_load(): finds the intervals of the wave, and those of each member among them. Then it
  * is known which calls get dense arrays. For formulas it may give tsm_needs_rows(). */
 int tsm_agg_find_windows(struct tsm_agg_wave *w, struct tsm_err *err);
-/* Sets w->next and w->leads. */
+/* Sets w->next, w->leads and w->keepers. */
 void tsm_agg_chain_calls(struct tsm_agg_wave *w);
 bool tsm_agg_is_dense(const struct tsm_agg_wave *w, const struct tsm_agg_call *k);
+/* How many series one task reads. The windows have been found. */
+size_t tsm_agg_series_per_task(const struct tsm_agg_wave *w);
 /* Reads all series. If w->overflow is set after an error, the results did not fit into w->most. */
 int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err);
 /* In place of that: only fetches blocks of evicted files, for later waves (prefetch.h). */

@@ -13,7 +13,7 @@
  * does.
  */
 #include "query/exec/series/prefetch.h"
-#include "query/exec/shards/shards_fold.h"
+#include "query/exec/shards/shards_fold_scatter.h"
 #include "query/exec/aggregate/top_k.h"
 #include "query/expr/rank.h"
 #include "store/read/key_facts.h"
@@ -23,11 +23,6 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "base/banned.h"
-
-enum {
-    MOST_PER_TASK = 256, /* series */
-    TASKS = 64,          /* with few series, there are about so many tasks */
-};
 
 /* ---- one series ------------------------------------------------------------------------------ */
 
@@ -239,6 +234,11 @@ static int close_sieves(struct worker *k, bool last)
     return code;
 }
 
+static struct tsm_agg_scatter scatter_of(const struct worker *k)
+{
+    return (struct tsm_agg_scatter){k->w, k->dense, k->first, &k->task->text};
+}
+
 /* Gives a batch of a series' values to the calls that read them. */
 static int feed(struct worker *k, const int64_t *t, const char *v, size_t n)
 {
@@ -252,12 +252,13 @@ static int feed(struct worker *k, const int64_t *t, const char *v, size_t n)
             tsm_rank_add(k->w->rank, k->thread, k->series, t, (const void *)v, n);
         else if (a->calls[c].best || tsm_agg_is_distinct(&a->calls[c]))
             code = add_sifted(k, c, t, v, n);
-        else if (a->calls[c].method == TSM_AGG_VALUES)
+        else if (a->calls[c].method == TSM_AGG_VALUES && k->w->keepers[c] == c)
             code = add_values(k, c, t, v, n);
         else if (a->calls[c].method == TSM_AGG_FOLD)
             folds = true;
     }
     struct piece p = {0};
+    folds = folds && !code && !tsm_agg_scatter(scatter_of(k), t, v, n);
     for (size_t i = 0; i < n && folds && !code;) {
         p = i ? piece_after(k, &p, t[i]) : piece_at(k, t[i]);
         size_t end = run_end(t, i, n, p.window.end);
@@ -298,6 +299,8 @@ static int feed_regular(void *ctx, const struct tsm_regular *r, bool *taken, str
     struct piece p = {0};
     *taken = r->type == a->calls[k->first].type;
     int code = count_skimmed(k, *taken ? r->n : 0, err);
+    if (!code && *taken && tsm_agg_scatter_regular(scatter_of(k), r))
+        return TSM_OK;
     for (size_t i = 0, n = 0; *taken && i < r->n && !code; i += n) {
         int64_t t = (int64_t)((uint64_t)r->first + i * r->step);
         const char *v = (const char *)r->v + i * size;
@@ -829,10 +832,7 @@ int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err)
     int code = tsm_agg_find_windows(w, err);
     if (code)
         return code;
-    /* does not depend on the number of threads, so the result never does */
-    w->per = w->nseries / TASKS + 1;
-    if (w->per > MOST_PER_TASK)
-        w->per = MOST_PER_TASK;
+    w->per = tsm_agg_series_per_task(w);
     w->ntasks = (w->nseries + w->per - 1) / w->per;
     w->tasks = tsm_calloc(w->ntasks + 1, sizeof *w->tasks);
     struct tsm_parallel p = {.jobs = w->a->r->jobs,

@@ -205,6 +205,24 @@ static int check_room(struct slicer *s, struct tsm_agg_tally *const *tallies, st
     return overflow(s, err);
 }
 
+/* Whether the tally of a call gets no values, because that of its keeper makes its points. */
+static bool is_sharer(const struct slicer *s, size_t call)
+{
+    return s->r->c->interval && !s->job->states && s->all.keepers[call] != call;
+}
+
+static void link_sharers(struct slicer *s)
+{
+    for (size_t i = s->job->ngroups * s->agg.ncalls; i-- > 0;) {
+        size_t call = i % s->agg.ncalls;
+        if (!is_sharer(s, call))
+            continue;
+        struct tsm_agg_reducer *keeper = &s->tallies[i - call + s->all.keepers[call]]->reducer;
+        s->tallies[i]->reducer.sharer = keeper->sharer;
+        keeper->sharer = &s->tallies[i]->reducer;
+    }
+}
+
 static int tally_group(void *ctx, size_t group, unsigned thread, void **slot, struct tsm_err *err)
 {
     struct slicer *s = ctx;
@@ -217,7 +235,7 @@ static int tally_group(void *ctx, size_t group, unsigned thread, void **slot, st
     for (k.call = 0; k.call < s->agg.ncalls && k.from < k.to && !code; k.call++) {
         k.c = &s->part.calls[k.call];
         k.cut = s->cuts ? &s->cuts[k.call] : NULL;
-        if (k.c->method == TSM_AGG_NONE)
+        if (k.c->method == TSM_AGG_NONE || is_sharer(s, k.call))
             continue;
         code = tsm_agg_tally_add(tallies[k.call], &k, err);
         code = code ? code : check_room(s, tallies, err);
@@ -362,6 +380,7 @@ int tsm_agg_slices_run(struct tsm_agg_slices *job, struct tsm_err *err)
         .jobs = s.r->jobs, .tasks = job->ngroups, .ctx = &s, .work = end_group};
     /* Slice by slice, each evicted shard would cost a round trip. */
     int code = tsm_agg_prefetch(&s.all, err);
+    link_sharers(&s);
     if (!code)
         code = run_stretches(&s, err);
     if (!code)

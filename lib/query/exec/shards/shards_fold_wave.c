@@ -358,6 +358,14 @@ static int compare_readings(const void *x, const void *y)
     return a->call < b->call ? -1 : a->call > b->call;
 }
 
+/* Whether a call needs only the value at a rank, whatever the order of the values. */
+static bool only_ranks(const struct tsm_agg *a, const struct tsm_agg_call *c)
+{
+    return c->method == TSM_AGG_VALUES && (c->fn == TSM_FN_MEDIAN || c->fn == TSM_FN_PERCENTILE) &&
+           !c->ordered && !tsm_agg_prunes_top_k(c) &&
+           tsm_strategy_allows(a->r, TSM_USE_SHARED_VALUES);
+}
+
 void tsm_agg_chain_calls(struct tsm_agg_wave *w)
 {
     const struct tsm_agg *a = w->a;
@@ -365,8 +373,11 @@ void tsm_agg_chain_calls(struct tsm_agg_wave *w)
     size_t n = 0;
     w->next = tsm_realloc_array(NULL, a->ncalls + 1, sizeof *w->next);
     w->leads = tsm_calloc(a->ncalls + 1, sizeof *w->leads);
+    w->keepers = tsm_realloc_array(NULL, a->ncalls + 1, sizeof *w->keepers);
+    uint32_t keeper = UINT32_MAX;
     for (size_t c = 0; c < a->ncalls; c++) {
         w->next[c] = UINT32_MAX;
+        w->keepers[c] = (uint32_t)c;
         if (a->calls[c].method != TSM_AGG_NONE)
             all[n++] = (struct reading){a->calls[c].field, a->calls[c].formula, a->calls[c].tmin,
                                         a->calls[c].tmax, (uint32_t)c};
@@ -378,8 +389,25 @@ void tsm_agg_chain_calls(struct tsm_agg_wave *w)
         w->leads[all[i].call] = !same;
         if (same)
             w->next[all[i - 1].call] = all[i].call;
+        else
+            keeper = UINT32_MAX;
+        if (only_ranks(a, &a->calls[all[i].call]))
+            w->keepers[all[i].call] = keeper = keeper == UINT32_MAX ? all[i].call : keeper;
+        tsm_strategy_note(a->r, TSM_USE_SHARED_VALUES, w->keepers[all[i].call] != all[i].call);
     }
     tsm_free(all);
+}
+
+/* It does not depend on the number of threads, so the result never does. */
+size_t tsm_agg_series_per_task(const struct tsm_agg_wave *w)
+{
+    enum { MOST = 256, TASKS = 64, HEAVY_TASKS = 16, MANY_WINDOWS = 1024 };
+    bool heavy = false; /* each task fills a large array or set of its own, to be joined later */
+    for (const struct tsm_agg_call *c = w->a->calls; c < w->a->calls + w->a->ncalls; c++)
+        heavy |= (tsm_agg_is_dense(w, c) && w->nwindows > MANY_WINDOWS) ||
+                 (tsm_agg_is_distinct(c) && !w->a->r->c->interval);
+    size_t per = w->nseries / (heavy && w->nmembers < HEAVY_TASKS ? HEAVY_TASKS : TASKS) + 1;
+    return per < MOST ? per : MOST;
 }
 
 size_t tsm_agg_per_task(const struct tsm_agg_wave *w, size_t n)
@@ -419,6 +447,7 @@ void tsm_agg_wave_release(struct tsm_agg_wave *w)
     tsm_interval_bounds_release(&w->borders);
     tsm_free(w->next);
     tsm_free(w->leads);
+    tsm_free(w->keepers);
     tsm_free(w->families);
     tsm_free(w->family_members);
     tsm_free(w->levels);
@@ -433,6 +462,7 @@ struct tsm_agg_part tsm_agg_part(const struct tsm_agg_wave *w, const struct tsm_
     size_t number = m->base + i, n = w->a->ncalls;
     const struct tsm_agg_task *t = &w->tasks[number / w->per];
     size_t local = number % w->per;
+    call = w->keepers[call];
     size_t to = t->ends[local * n + call], from = local ? t->ends[(local - 1) * n + call] : 0;
     const struct tsm_agg_state *l = &t->states[call];
     size_t times = l->omitted ? t->times[local * n + call] : from;
