@@ -309,15 +309,27 @@ static void compare_sorted(void)
     static const char *const lists[] = {"f AS k",       "i AS k",          "u AS k, i",
                                         "i AS k, host", "f AS k, *",       "i::float AS k, s",
                                         "u AS k, rack", "f::integer AS k", "-i AS k"};
+    static const char *const computed[] = {"s AS k",
+                                           "s AS k, i",
+                                           "b AS k, f",
+                                           "i, host AS k",
+                                           "f * i AS k, s",
+                                           "abs(i) AS k",
+                                           "u, sqrt(i) AS k",
+                                           "coalesce(f, 7) AS k, u",
+                                           "coalesce(s, rack) AS k, f",
+                                           "f, rack, s AS k",
+                                           "CASE WHEN host = '1' THEN 9 ELSE f END AS k, i"};
     static const char *const groups[] = {
-        "", "", "GROUP BY host", "GROUP BY rack", "fill(1000)", "HAVING k < 9"};
-    static const char *const keys[] = {"k", "k DESC", "k DESC", "k, time DESC",
-                                       "k DESC, host DESC"};
+        "", "", "GROUP BY host", "GROUP BY rack", "fill(1000)", "HAVING time > '2020-01-09'"};
+    static const char *const keys[] = {
+        "k", "k DESC", "k DESC", "k, time DESC", "k DESC, host DESC", "k IS NULL DESC"};
     static const char *const limits[] = {"1", "2", "7", "50", "300", "3 OFFSET 90", "2 SLIMIT 1"};
     static const char *const outer[] = {")", ") GROUP BY rack", ") ORDER BY time DESC"};
     struct tsm_buf query = {0};
     bool nested = below(4) == 0;
-    tsm_buf_printf(&query, "%sSELECT %s", nested ? "SELECT * FROM (" : "", ANY(lists));
+    tsm_buf_printf(&query, "%sSELECT %s", nested ? "SELECT * FROM (" : "",
+                   below(2) ? ANY(lists) : ANY(computed));
     tsm_buf_puts(&query, below(8) ? " FROM m WHERE " : " FROM m, m WHERE ");
     if (below(3) == 0)
         tsm_buf_printf(&query, "time >= %lld AND ", any_time());
@@ -373,13 +385,13 @@ static void equal_values_keep_their_order(void **state)
             if (below(6) == 0)
                 continue;
             tsm_buf_printf(&text, "m,host=%d,rack=%d i=%di", host, host % 2, below(40) - 20);
-            tsm_buf_printf(&text, ",u=%du", below(3));
+            tsm_buf_printf(&text, ",u=%du,s=\"%.*s\"", below(3), 4 * below(4), "a long prefix");
             if (below(4))
                 tsm_buf_printf(&text, ",f=%s", step < 2400 ? ANY(floats) : ANY(integers));
             tsm_buf_printf(&text, " %lld\n", time_at(step));
         }
     write_lines(text);
-    for (int i = 0, n = sized_if_sanitized(80, 400); i < n; i++) {
+    for (int i = 0, n = sized_if_sanitized(80, 600); i < n; i++) {
         if (i == n / 4)
             flush();
         compare_sorted();

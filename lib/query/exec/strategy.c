@@ -207,19 +207,17 @@ static bool may_skip_shards(const struct tsm_run *r)
            tsm_look_ahead_end(r) != INT64_MAX;
 }
 
-/* Whether LIMIT takes the first rows of each group in the order of a stored numeric field. */
-static bool sorts_by_field(const struct tsm_run *r)
+/* Whether LIMIT takes the first rows of each group in an order that each row decides alone. */
+static bool sorts_by_row(const struct tsm_run *r)
 {
+    const struct tsm_result_clauses *c = r->c->result;
     const struct tsm_shape *s = r->shape;
-    if (!r->c->result || r->c->result->having || !s->result.first_key || tsm_row_fill_asked(r) ||
-        !r->c->result->written->limit || r->series.ndims != r->plan->ndimensions ||
-        (r->c->shift && r->c->shift->drops))
+    if (!c || c->having || !c->written->nkeys || !c->written->limit || tsm_row_fill_asked(r) ||
+        r->series.ndims != r->plan->ndimensions || s->ncalls || s->nderived || r->c->nparts)
         return false;
-    const struct tsm_out_column *column = &s->columns[s->result.first_key];
-    if (column->program || column->input >= s->naux)
-        return false;
-    const struct tsm_aux *a = &s->aux[column->input];
-    return a->index != SIZE_MAX && tsm_type_is_number(a->vec) && a->vec == column->type;
+    /* A computed key may read the time, which shift() changes. */
+    return !r->c->shift ||
+           (!r->c->shift->drops && s->result.first_key && !s->columns[s->result.first_key].program);
 }
 
 /* Lists of values cannot be trimmed or reversed. */
@@ -261,7 +259,7 @@ static const struct {
     [TSM_USE_SUBQUERY_FLATTENING] = {"subquery_flattening", can_flatten},
     [TSM_USE_SHARD_PRUNING] = {"shard_pruning", may_skip_shards},
     [TSM_USE_BLOCK_PRUNING] = {"block_pruning", NULL},
-    [TSM_USE_TOP_N_ROWS] = {"top_n_rows", sorts_by_field},
+    [TSM_USE_TOP_N_ROWS] = {"top_n_rows", sorts_by_row},
     [TSM_USE_SPARSE_ROWS] = {"sparse_rows", only_appends_rows},
     [TSM_USE_STORE_PUSHDOWN] = {"store_pushdown", can_read_in_parts},
     [TSM_USE_FIELD_PROJECTION] = {"field_projection", NULL},

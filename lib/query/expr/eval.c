@@ -597,6 +597,23 @@ static void need_field(struct run *r, const struct tsm_expr_program *p, struct t
     out->nulls = memchr(empty, 1, r->n) ? empty : NULL;
 }
 
+bool tsm_program_inputs(const struct tsm_expr_program *p, bool *inputs)
+{
+    if (!p)
+        return true;
+    bool strict = tsm_program_inputs(p->lhs, inputs);
+    strict &= tsm_program_inputs(p->rhs, inputs);
+    for (size_t i = 0; i < p->nbranches; i++) {
+        tsm_program_inputs(p->branches[i].test, inputs);
+        tsm_program_inputs(p->branches[i].value, inputs);
+    }
+    if (p->step == STEP_INPUT)
+        inputs[p->number] = true;
+    return strict && (p->step == STEP_INPUT || p->step == STEP_CONSTANT || p->step == STEP_CAST ||
+                      p->step == STEP_ARITHMETIC || p->step == STEP_CHECKED ||
+                      p->step == STEP_MATH || p->step == STEP_ABS || p->step == STEP_ROUND);
+}
+
 int tsm_program_run(const struct tsm_expr_program *p, struct tsm_program_space *s,
                     const int64_t *times, const struct tsm_cells *inputs, size_t n,
                     struct tsm_cells *out, struct tsm_err *err)

@@ -46,6 +46,9 @@ enum tsm_rules {
 struct tsm_expr_program *tsm_program_new(struct tsm_arena *a, const struct tsm_expr *e,
                                          enum tsm_rules rules, tsm_input_of *input_of, void *ctx);
 enum tsm_type tsm_program_type(const struct tsm_expr_program *p);
+/* Sets inputs[i] for each input that p reads. Returns true if the result is sure to be missing
+ * wherever one of them is. */
+bool tsm_program_inputs(const struct tsm_expr_program *p, bool *inputs);
 /* TSM_EQUERY if the types of TSM_RULES_SQL do not fit. Each run of the program fails so, too. */
 int tsm_program_check(const struct tsm_expr_program *p, struct tsm_err *err);
 /* Finds the type of e by TSM_RULES_SQL, and checks it. Its variables must have their types.

@@ -1,7 +1,7 @@
 /*
  * query/exec/shards/shards_rows_best.c: reads blocks in the order of their best value, until no
  * other block can have a row within the LIMIT. A block summary remains a valid bound after
- * overwrites and deletes.
+ * overwrites and deletes. Text and computed keys have no such bounds, so all their blocks are read.
  */
 #include "query/exec/shards/shards_rows_best.h"
 
@@ -9,6 +9,9 @@
 
 #include "base/alloc.h"
 #include "base/sort.h"
+#include "codec/repeats.h"
+#include "query/exec/series/series_field.h"
+#include "query/exec/shards/shards_rows_key.h"
 #include "query/expr/heap.h"
 #include "store/read/live.h"
 #include "base/banned.h"
@@ -16,16 +19,27 @@
 enum {
     MEMORY_SHARE = 16, /* of the SELECT's memory, for the rows and for the stretches each */
     MOST_ROWS = 1 << 18,
+    MOST_EQUALS = 1 << 14,    /* rows beyond the limit, if the search can skip no block */
     MOST_STRETCHES = 1 << 14, /* are compared at a time */
     /* The search has one thread. It ends when a condition has passed no row in so many stretches
      * more than it has passed some in: then little is left to sort anyway. */
     PATIENCE = 64,
 };
 
+/* The rank of all texts. It is behind that of a stretch without bounds, which is 0. */
+#define TEXT_RANK 1
+
+struct text {
+    size_t n;
+    bool descending;
+    char bytes[];
+};
+
 struct row {
     uint64_t rank; /* of its value; the lowest is the best */
     int64_t t;
-    uint64_t series; /* see series_number() */
+    uint64_t series;   /* see series_number() */
+    struct text *text; /* the value, which the row owns, if it is a string; else NULL */
     bool minus_zero, tied;
 };
 
@@ -37,8 +51,7 @@ struct stretch {     /* blocks of a series that overlap each other, and no other
 struct tsm_best_rows {
     const struct tsm_run *r;
     struct tsm_row_reader *reader;
-    size_t field;
-    enum tsm_type type;
+    struct tsm_row_key key;
     bool descending;
     bool by_time; /* there is no second key, so the earlier one of equal values wins */
     size_t needed, most_rows, most_stretches;
@@ -47,9 +60,12 @@ struct tsm_best_rows {
     bool known;
     struct row *rows;
     size_t n, cap, next_cut;
+    size_t text_bytes; /* of the rows */
     struct row cutoff; /* `needed` rows are at least as good, or it is the worst possible one */
     struct stretch *stretches;
     size_t nstretches, capstretches;
+    uint32_t *first;  /* room for the rows of a batch: see tsm_find_repeats() */
+    int64_t *numbers; /* likewise */
 };
 
 /* ---- order ----------------------------------------------------------------------------------- */
@@ -76,10 +92,22 @@ static int by_time(const void *x, const void *y)
     return COMPARE(((const struct row *)x)->t, ((const struct row *)y)->t);
 }
 
+static int compare_text(struct tsm_str s, const struct text *with)
+{
+    int c = COMPARE(tsm_str_cmp(s, tsm_str(with->bytes, with->n)), 0);
+    return with->descending ? -c : c;
+}
+
+static int compare_values(const struct row *a, const struct row *b)
+{
+    return a->text && b->text ? compare_text(tsm_str(a->text->bytes, a->text->n), b->text)
+                              : COMPARE(a->rank, b->rank);
+}
+
 static int by_rank(const void *x, const void *y)
 {
-    const struct row *a = x, *b = y;
-    return a->rank != b->rank ? COMPARE(a->rank, b->rank) : by_time(a, b);
+    int c = compare_values(x, y);
+    return c ? c : by_time(x, y);
 }
 
 static int by_series(const void *x, const void *y)
@@ -108,35 +136,96 @@ static uint64_t series_number(const struct tsm_best_rows *b, const struct tsm_un
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
+static void drop_last_row(struct tsm_best_rows *b)
+{
+    struct text *text = b->rows[--b->n].text;
+    b->text_bytes -= text ? sizeof *text + text->n : 0;
+    tsm_free(text);
+}
+
 /* Raises the cutoff, and drops the rows that miss it. There are at least as many as needed. */
 static void cut_rows(struct tsm_best_rows *b)
 {
     tsm_sort(b->rows, b->n, sizeof *b->rows, by_rank);
     b->cutoff = b->rows[b->needed - 1];
     b->cutoff.t = b->by_time ? b->cutoff.t : INT64_MAX;
-    while (!reaches_cutoff(b, b->rows[b->n - 1].rank, b->rows[b->n - 1].t))
-        b->n--;
+    while (by_rank(&b->rows[b->n - 1], &b->cutoff) > 0)
+        drop_last_row(b);
     b->next_cut = 2 * b->n;
     b->known = b->known && b->n <= b->most_rows;
 }
 
-/* Begins at the better end, so that the values of a counter do not each raise the cutoff. */
-static void add_rows(struct tsm_best_rows *b, const struct tsm_batch *batch, uint64_t series)
+static void add_row(struct tsm_best_rows *b, struct row row)
 {
-    const uint64_t *v = batch->columns[b->field].v.u;
-    enum tsm_type type = b->type;
+    TSM_GROW(b->rows, b->n + 1, b->cap);
+    b->rows[b->n++] = row;
+    if (b->n == b->next_cut)
+        cut_rows(b);
+}
+
+/* Begins at the better end, so that the values of a counter do not each raise the cutoff. */
+static void add_numbers(struct tsm_best_rows *b, const int64_t *t, struct tsm_cells keys, size_t n,
+                        uint64_t series)
+{
+    const uint64_t *v = keys.v.u;
+    enum tsm_type type = keys.type;
     bool descending = b->descending;
-    bool backwards = rank_of(type, descending, v[batch->n - 1]) < rank_of(type, descending, v[0]);
-    for (size_t k = 0, n = batch->n; k < n; k++) {
+    bool backwards = rank_of(type, descending, v[n - 1]) < rank_of(type, descending, v[0]);
+    for (size_t k = 0; k < n; k++) {
         size_t i = backwards ? n - 1 - k : k;
         uint64_t rank = rank_of(type, descending, v[i]);
-        if (!reaches_cutoff(b, rank, batch->t[i]) || is_nan(type, v[i]) || !b->known)
-            continue;
-        TSM_GROW(b->rows, b->n + 1, b->cap);
-        b->rows[b->n++] = (struct row){rank, batch->t[i], series, v[i] == SIGN, false};
-        if (b->n == b->next_cut)
-            cut_rows(b);
+        if (reaches_cutoff(b, rank, t[i]) && !is_nan(type, v[i]) && b->known &&
+            !(keys.nulls && keys.nulls[i]))
+            add_row(b, (struct row){rank, t[i], series, .minus_zero = v[i] == SIGN});
     }
+}
+
+static void add_text(struct tsm_best_rows *b, int64_t t, struct tsm_str s, uint64_t series)
+{
+    b->text_bytes += sizeof(struct text) + s.n;
+    struct text *text = tsm_alloc(sizeof *text + s.n);
+    text->n = s.n;
+    text->descending = b->descending;
+    if (s.n)
+        memcpy(text->bytes, s.p, s.n);
+    add_row(b, (struct row){TEXT_RANK, t, series, .text = text});
+    b->known = b->known && b->text_bytes <= b->r->memory / MEMORY_SHARE;
+}
+
+/* The same for strings. One that has missed the cutoff is not compared again, as that only rises. */
+static void add_texts(struct tsm_best_rows *b, const int64_t *t, struct tsm_cells keys, size_t n,
+                      uint64_t series)
+{
+    const struct tsm_str *s = keys.v.s;
+    uint32_t *first = b->first;
+    int64_t *until = b->numbers; /* per first: with a later time, this string misses the cutoff */
+    bool backwards = !keys.nulls && tsm_str_cmp(s[n - 1], s[0]) * (b->descending ? -1L : 1L) < 0;
+    tsm_find_repeats(s, keys.nulls, n, first);
+    for (size_t i = 0; i < n; i++)
+        until[i] = keys.nulls && keys.nulls[i] ? INT64_MIN : INT64_MAX;
+    for (size_t k = 0; k < n; k++) {
+        size_t i = backwards ? n - 1 - k : k;
+        if (t[i] > until[first[i]] || !b->known)
+            continue;
+        int c = b->cutoff.text ? compare_text(s[i], b->cutoff.text) : -1;
+        until[first[i]] = c < 0 ? INT64_MAX : c > 0 ? INT64_MIN : b->cutoff.t;
+        if (t[i] <= until[first[i]])
+            add_text(b, t[i], s[i], series);
+    }
+}
+
+static void add_rows(struct tsm_best_rows *b, const struct tsm_batch *batch, uint64_t series)
+{
+    struct tsm_cells keys;
+    b->known = tsm_row_key_compute(&b->key, batch, &keys) && !keys.constant;
+    if (!b->known)
+        return;
+    if (keys.type == TSM_BOOLEAN) {
+        for (size_t i = 0; i < batch->n; i++)
+            b->numbers[i] = keys.v.b[i];
+        keys.v.i = b->numbers;
+    }
+    (keys.type == TSM_STRING ? add_texts : add_numbers)(b, batch->t, keys, batch->n, series);
 }
 
 static int read_stretch(struct tsm_best_rows *b, const struct stretch *s, struct tsm_err *err)
@@ -144,8 +233,8 @@ static int read_stretch(struct tsm_best_rows *b, const struct stretch *s, struct
     const struct tsm_unit *u = &b->r->plan->units[s->best.series >> 32];
     bool any = false;
     b->r->plan->speculative = 1;
-    int code = tsm_row_reader_start(b->reader, u, (uint32_t)s->best.series, NULL, b->field,
-                                    s->best.t, s->tmax, err);
+    int code = tsm_row_reader_start(b->reader, u, (uint32_t)s->best.series, b->key.wanted,
+                                    b->key.driver, s->best.t, s->tmax, err);
     while (!code && b->known) {
         struct tsm_batch batch;
         code = tsm_row_reader_next(b->reader, &batch, err);
@@ -184,7 +273,7 @@ struct listing {
     struct tsm_best_rows *b;
     const struct tsm_shard *shard;
     uint64_t series;
-    bool converted; /* the key has another type than the column */
+    bool bounded; /* the summaries are those of the values that are compared */
 };
 
 static void list_block(void *ctx, struct tsm_span block, const struct tsm_summary *summary)
@@ -197,9 +286,9 @@ static void list_block(void *ctx, struct tsm_span block, const struct tsm_summar
     /* A file that was copied in may have any times. Its rows do not come in the order of time. */
     if (b->r->plan->nunits > 1 && (block.tmin < l->shard->start || block.tmax >= l->shard->end))
         b->known = false;
-    if (summary && !l->converted) {
+    if (summary && l->bounded) {
         uint64_t best = b->descending ? summary->max : summary->min;
-        s.best.rank = is_nan(b->type, best) ? 0 : rank_of(b->type, b->descending, best);
+        s.best.rank = is_nan(b->key.type, best) ? 0 : rank_of(b->key.type, b->descending, best);
     }
     if (!reaches_cutoff(b, s.best.rank, s.best.t))
         return;
@@ -229,13 +318,18 @@ static int search_series(struct tsm_best_rows *b, const struct tsm_unit *u, uint
                          struct tsm_err *err)
 {
     const struct tsm_run *r = b->r;
-    uint32_t key = u->keys[(size_t)s * r->plan->nfields + b->field];
-    size_t first = b->nstretches;
-    if (key == TSM_NO_KEY)
-        return TSM_OK;
-    struct listing l = {b, u->shard, series_number(b, u, s),
-                        tsm_shard_key_type(u->shard, key) != b->type};
-    tsm_key_each_block(u->shard, key, (struct tsm_span){r->c->tmin, r->c->tmax}, list_block, &l);
+    size_t first = b->nstretches, driver = b->key.driver;
+    size_t end = driver == TSM_NO_DRIVER ? r->plan->nfields : driver + 1;
+    for (size_t f = driver == TSM_NO_DRIVER ? 0 : driver; f < end; f++) {
+        uint32_t key = u->keys[(size_t)s * r->plan->nfields + f];
+        if (key == TSM_NO_KEY || !b->key.wanted[f])
+            continue;
+        struct listing l = {b, u->shard, series_number(b, u, s),
+                            b->key.stored && tsm_type_is_number(b->key.type) &&
+                                tsm_shard_key_type(u->shard, key) == b->key.type};
+        tsm_key_each_block(u->shard, key, (struct tsm_span){r->c->tmin, r->c->tmax}, list_block,
+                           &l);
+    }
     join_stretches(b, first);
     int code = tsm_live_check(u->shard, err);
     code = code ? code : tsm_control_round(r->plan->control, &r->plan->rounds, err);
@@ -250,10 +344,11 @@ static void mark_ties(struct tsm_best_rows *b)
 {
     if (b->r->nested)
         tsm_sort(b->rows, b->n, sizeof *b->rows, by_time);
+    bool shows_more = b->r->shape->naux > 1 || !b->key.stored;
     for (struct row *x = b->rows + 1; x < b->rows + b->n; x++)
-        x->tied = x->t == x[-1].t && (x->rank == x[-1].rank ? b->r->shape->naux > 1 ||
-                                                                  x->minus_zero != x[-1].minus_zero
-                                                            : b->r->nested);
+        x->tied = x->t == x[-1].t &&
+                  (compare_values(x, x - 1) ? b->r->nested
+                                            : shows_more || x->minus_zero != x[-1].minus_zero);
 }
 
 int tsm_best_rows_find(struct tsm_best_rows *b, const struct tsm_plan_group *g, struct tsm_err *err)
@@ -261,7 +356,9 @@ int tsm_best_rows_find(struct tsm_best_rows *b, const struct tsm_plan_group *g, 
     const struct tsm_plan *p = b->r->plan;
     const struct tsm_plan_member *members = &p->members[g->first_set];
     int code = TSM_OK;
-    b->n = b->nstretches = 0;
+    while (b->n)
+        drop_last_row(b);
+    b->nstretches = 0;
     b->next_cut = b->needed;
     b->cutoff = (struct row){.rank = UINT64_MAX, .t = INT64_MAX};
     b->known = b->patience > 0;
@@ -344,25 +441,28 @@ struct tsm_best_rows *tsm_best_rows_new(const struct tsm_run *r)
 {
     if (!tsm_strategy_allows(r, TSM_USE_TOP_N_ROWS))
         return NULL;
-    const struct tsm_shape *s = r->shape;
-    const struct tsm_aux *field = &s->aux[s->columns[s->result.first_key].input];
+    struct tsm_row_key key;
     const struct tsm_result_clauses *c = r->c->result;
     uint64_t needed = (uint64_t)c->written->limit + (uint64_t)c->written->offset;
     size_t most_rows = fitting(r, 2 * sizeof(struct row), MOST_ROWS);
-    if (needed > most_rows)
+    if (needed > most_rows || !tsm_row_key_init(&key, r))
         return NULL;
+    if (!(key.stored && tsm_type_is_number(key.type)) && most_rows > needed + MOST_EQUALS)
+        most_rows = needed + MOST_EQUALS;
     struct tsm_best_rows *b = tsm_alloc(sizeof *b);
     *b = (struct tsm_best_rows){
         .r = r,
         .reader = tsm_row_reader_new(r, r->filters),
-        .field = field->index,
-        .type = field->vec,
+        .key = key,
         .descending = c->keys[0].descending,
         .by_time = c->nkeys == 1,
         .needed = (size_t)needed,
         .most_rows = most_rows,
         .most_stretches = fitting(r, sizeof(struct stretch), MOST_STRETCHES),
         .patience = PATIENCE,
+        .first = key.type == TSM_STRING ? tsm_alloc(TSM_BATCH_ROWS * sizeof *b->first) : NULL,
+        .numbers = tsm_type_is_number(key.type) ? NULL
+                                                : tsm_alloc(TSM_BATCH_ROWS * sizeof *b->numbers),
     };
     return b;
 }
@@ -371,8 +471,13 @@ void tsm_best_rows_free(struct tsm_best_rows *b)
 {
     if (!b)
         return;
+    while (b->n)
+        drop_last_row(b);
+    tsm_row_key_release(&b->key);
     tsm_row_reader_free(b->reader);
     tsm_free(b->rows);
     tsm_free(b->stretches);
+    tsm_free(b->first);
+    tsm_free(b->numbers);
     tsm_free(b);
 }

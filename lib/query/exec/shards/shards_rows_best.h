@@ -1,7 +1,7 @@
 /*
- * query/exec/shards/shards_rows_best.h: for ORDER BY a field with LIMIT, finds a group's
- * candidates: the rows that may be within the limit. Reads only the sort field and the condition's
- * fields, and prunes blocks by their summaries. The result stage still sorts and applies the limit.
+ * query/exec/shards/shards_rows_best.h: for ORDER BY with LIMIT, finds a group's candidates: the
+ * rows that may be within the limit. Reads only the fields of the first key and of the condition,
+ * and prunes blocks by their summaries. The result stage still sorts and applies the limit.
  * Private to shards_rows.c.
  */
 #ifndef TSM_QUERY_SHARDS_ROWS_BEST_H
@@ -12,7 +12,7 @@
 
 struct tsm_best_rows;
 
-/* Creates a search for the top rows of ORDER BY field with LIMIT; NULL if r does not qualify. */
+/* Creates a search for the top rows of ORDER BY with LIMIT; NULL if r does not qualify. */
 struct tsm_best_rows *tsm_best_rows_new(const struct tsm_run *r);
 void tsm_best_rows_free(struct tsm_best_rows *b); /* NULL is allowed */
 
