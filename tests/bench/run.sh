@@ -21,6 +21,8 @@
 #   dialects   CSV files that load without options, beside DuckDB; needs `make releases`
 #   in_place   queries of 100 MB of CSV and of JSON lines, beside DuckDB
 #   groups     counts by a field, and a histogram, over 10 million rows beside DuckDB
+#   sensors    text, distinct values, percentiles, ORDER BY and short intervals beside DuckDB,
+#              on TSM and dense files; BESIDE=FOLDER adds the programs there
 #   extensions months, joins, fill(carry) and date_part() beside plain InfluxQL, and the cost
 #              of --max-select-points; only printed
 #   release    loading, starting and small queries beside the programs in BESIDE=FOLDER
