@@ -8,6 +8,7 @@
 #include <math.h>
 
 #include "base/alloc.h"
+#include "base/parallel.h"
 #include "base/sort.h"
 #include "codec/repeats.h"
 #include "query/exec/series/series_field.h"
@@ -21,9 +22,12 @@ enum {
     MOST_ROWS = 1 << 18,
     MOST_EQUALS = 1 << 14,    /* rows beyond the limit, if the search can skip no block */
     MOST_STRETCHES = 1 << 14, /* are compared at a time */
-    /* The search has one thread. It ends when a condition has passed no row in so many stretches
-     * more than it has passed some in: then little is left to sort anyway. */
+    /* A search by bounds has one thread. It ends when a condition has passed no row in so many
+     * stretches more than it has passed some in: then little is left to sort anyway. A search
+     * without bounds ends likewise, when groups are too small for it. */
     PATIENCE = 64,
+    SMALL_GROUP = 64, /* rows beyond twice the limit */
+    TASK_STRETCHES = 4,
 };
 
 /* The rank of all texts. It is behind that of a stretch without bounds, which is 0. */
@@ -52,20 +56,23 @@ struct tsm_best_rows {
     const struct tsm_run *r;
     struct tsm_row_reader *reader;
     struct tsm_row_key key;
+    bool bounded; /* the key is a numeric field, so summaries bound it */
     bool descending;
     bool by_time; /* there is no second key, so the earlier one of equal values wins */
-    size_t needed, most_rows, most_stretches;
+    size_t needed, most_rows, most_stretches, most_text;
     int64_t patience;
 
     bool known;
     struct row *rows;
     size_t n, cap, next_cut;
     size_t text_bytes; /* of the rows */
+    size_t seen;       /* rows of the group that have been read */
     struct row cutoff; /* `needed` rows are at least as good, or it is the worst possible one */
     struct stretch *stretches;
     size_t nstretches, capstretches;
-    uint32_t *first;  /* room for the rows of a batch: see tsm_find_repeats() */
-    int64_t *numbers; /* likewise */
+    uint32_t *first;                /* room for the rows of a batch: see tsm_find_repeats() */
+    int64_t *numbers;               /* likewise */
+    struct tsm_best_rows **helpers; /* per thread, during read_in_parallel() */
 };
 
 /* ---- order ----------------------------------------------------------------------------------- */
@@ -143,6 +150,16 @@ static void drop_last_row(struct tsm_best_rows *b)
     tsm_free(text);
 }
 
+static void begin_group(struct tsm_best_rows *b)
+{
+    while (b->n)
+        drop_last_row(b);
+    b->nstretches = b->seen = 0;
+    b->next_cut = b->needed;
+    b->cutoff = (struct row){.rank = UINT64_MAX, .t = INT64_MAX};
+    b->known = b->patience > 0;
+}
+
 /* Raises the cutoff, and drops the rows that miss it. There are at least as many as needed. */
 static void cut_rows(struct tsm_best_rows *b)
 {
@@ -189,7 +206,7 @@ static void add_text(struct tsm_best_rows *b, int64_t t, struct tsm_str s, uint6
     if (s.n)
         memcpy(text->bytes, s.p, s.n);
     add_row(b, (struct row){TEXT_RANK, t, series, .text = text});
-    b->known = b->known && b->text_bytes <= b->r->memory / MEMORY_SHARE;
+    b->known = b->known && b->text_bytes <= b->most_text;
 }
 
 /* The same for strings. One that has missed the cutoff is not compared again, as that only rises. */
@@ -217,6 +234,7 @@ static void add_texts(struct tsm_best_rows *b, const int64_t *t, struct tsm_cell
 static void add_rows(struct tsm_best_rows *b, const struct tsm_batch *batch, uint64_t series)
 {
     struct tsm_cells keys;
+    b->seen += batch->n;
     b->known = tsm_row_key_compute(&b->key, batch, &keys) && !keys.constant;
     if (!b->known)
         return;
@@ -232,7 +250,6 @@ static int read_stretch(struct tsm_best_rows *b, const struct stretch *s, struct
 {
     const struct tsm_unit *u = &b->r->plan->units[s->best.series >> 32];
     bool any = false;
-    b->r->plan->speculative = 1;
     int code = tsm_row_reader_start(b->reader, u, (uint32_t)s->best.series, b->key.wanted,
                                     b->key.driver, s->best.t, s->tmax, err);
     while (!code && b->known) {
@@ -243,16 +260,60 @@ static int read_stretch(struct tsm_best_rows *b, const struct stretch *s, struct
         add_rows(b, &batch, s->best.series);
         any = true;
     }
-    b->r->plan->speculative = 0;
     if (code == TSM_ELIMIT)
         b->patience = 0;
-    else if (u->series[(uint32_t)s->best.series].filter != TSM_NO_FILTER)
+    else if (b->bounded && u->series[(uint32_t)s->best.series].filter != TSM_NO_FILTER)
         b->patience += any ? 1 : -1;
     b->known = b->known && b->patience > 0;
     return code == TSM_ELIMIT ? TSM_OK : code;
 }
 
-static int read_stretches(struct tsm_best_rows *b, struct tsm_err *err)
+static int read_some(void *ctx, size_t task, unsigned thread, void **slot, struct tsm_err *err)
+{
+    const struct tsm_best_rows *b = ctx;
+    size_t from = task * TASK_STRETCHES;
+    int code = TSM_OK;
+    (void)slot;
+    if (!b->helpers[thread]) {
+        struct tsm_best_rows *h = b->helpers[thread] = tsm_best_rows_new(b->r);
+        begin_group(h);
+        h->cutoff = b->cutoff;
+        h->most_text /= b->r->jobs;
+        h->most_rows = b->needed + (b->most_rows - b->needed) / b->r->jobs;
+    }
+    struct tsm_best_rows *h = b->helpers[thread];
+    for (size_t i = from; i < from + TASK_STRETCHES && i < b->nstretches && h->known && !code; i++)
+        code = read_stretch(h, &b->stretches[i], err);
+    return code || h->known ? code : tsm_err_set(err, TSM_ESTOP, "the search gives up");
+}
+
+/* Takes over the rows of a helper, and frees it. */
+static void join_helper(struct tsm_best_rows *b, struct tsm_best_rows *h)
+{
+    b->known = b->known && h->known;
+    b->patience = h->patience ? b->patience : 0;
+    b->seen += h->seen;
+    b->text_bytes += h->text_bytes;
+    while (h->n)
+        add_row(b, h->rows[--h->n]);
+    tsm_best_rows_free(h);
+}
+
+/* Without bounds the order of the stretches does not matter, so each thread searches some. */
+static int read_in_parallel(struct tsm_best_rows *b, struct tsm_err *err)
+{
+    struct tsm_parallel p = {.jobs = b->r->jobs, .ctx = b, .work = read_some};
+    p.ahead = p.tasks = (b->nstretches + TASK_STRETCHES - 1) / TASK_STRETCHES;
+    b->helpers = tsm_calloc(p.jobs, sizeof(struct tsm_best_rows *));
+    int code = tsm_parallel_run(&p, err);
+    for (unsigned i = 0; i < p.jobs; i++)
+        if (b->helpers[i])
+            join_helper(b, b->helpers[i]);
+    tsm_free(b->helpers);
+    return code == TSM_ESTOP && !b->known ? TSM_OK : code;
+}
+
+static int read_best_first(struct tsm_best_rows *b, struct tsm_err *err)
 {
     struct stretch *heap = b->stretches;
     size_t n = b->nstretches;
@@ -263,6 +324,16 @@ static int read_stretches(struct tsm_best_rows *b, struct tsm_err *err)
         heap[0] = heap[--n];
         stretches_down(NULL, heap, 0, n);
     }
+    return code;
+}
+
+static int read_stretches(struct tsm_best_rows *b, struct tsm_err *err)
+{
+    bool shared = !b->bounded && b->known && b->r->jobs > 1 && b->nstretches > 4 * TASK_STRETCHES &&
+                  b->needed <= b->most_rows / b->r->jobs;
+    b->r->plan->speculative = 1;
+    int code = shared ? read_in_parallel(b, err) : read_best_first(b, err);
+    b->r->plan->speculative = 0;
     b->nstretches = 0;
     return code;
 }
@@ -325,8 +396,7 @@ static int search_series(struct tsm_best_rows *b, const struct tsm_unit *u, uint
         if (key == TSM_NO_KEY || !b->key.wanted[f])
             continue;
         struct listing l = {b, u->shard, series_number(b, u, s),
-                            b->key.stored && tsm_type_is_number(b->key.type) &&
-                                tsm_shard_key_type(u->shard, key) == b->key.type};
+                            b->bounded && tsm_shard_key_type(u->shard, key) == b->key.type};
         tsm_key_each_block(u->shard, key, (struct tsm_span){r->c->tmin, r->c->tmax}, list_block,
                            &l);
     }
@@ -356,12 +426,7 @@ int tsm_best_rows_find(struct tsm_best_rows *b, const struct tsm_plan_group *g, 
     const struct tsm_plan *p = b->r->plan;
     const struct tsm_plan_member *members = &p->members[g->first_set];
     int code = TSM_OK;
-    while (b->n)
-        drop_last_row(b);
-    b->nstretches = 0;
-    b->next_cut = b->needed;
-    b->cutoff = (struct row){.rank = UINT64_MAX, .t = INT64_MAX};
-    b->known = b->patience > 0;
+    begin_group(b);
     for (size_t i = 0; i < g->nsets; i++) /* each stretch would cost a request */
         b->known = b->known && !p->units[members[i].unit].evicted;
     for (size_t i = 0; i < g->nsets && !code; i++) {
@@ -371,6 +436,8 @@ int tsm_best_rows_find(struct tsm_best_rows *b, const struct tsm_plan_group *g, 
             code = search_series(b, u, s, err);
     }
     code = code ? code : read_stretches(b, err);
+    if (!b->bounded && b->known)
+        b->patience += b->seen > 2 * b->needed + SMALL_GROUP ? 1 : -1;
     b->known = b->known && !code && b->n >= b->needed; /* else rows without a value count, too */
     if (tsm_strategy_note(b->r, TSM_USE_TOP_N_ROWS, b->known)) {
         cut_rows(b);
@@ -447,18 +514,21 @@ struct tsm_best_rows *tsm_best_rows_new(const struct tsm_run *r)
     size_t most_rows = fitting(r, 2 * sizeof(struct row), MOST_ROWS);
     if (needed > most_rows || !tsm_row_key_init(&key, r))
         return NULL;
-    if (!(key.stored && tsm_type_is_number(key.type)) && most_rows > needed + MOST_EQUALS)
+    bool bounded = key.stored && tsm_type_is_number(key.type);
+    if (!bounded && most_rows > needed + MOST_EQUALS)
         most_rows = needed + MOST_EQUALS;
     struct tsm_best_rows *b = tsm_alloc(sizeof *b);
     *b = (struct tsm_best_rows){
         .r = r,
         .reader = tsm_row_reader_new(r, r->filters),
         .key = key,
+        .bounded = bounded,
         .descending = c->keys[0].descending,
         .by_time = c->nkeys == 1,
         .needed = (size_t)needed,
         .most_rows = most_rows,
         .most_stretches = fitting(r, sizeof(struct stretch), MOST_STRETCHES),
+        .most_text = r->memory / MEMORY_SHARE,
         .patience = PATIENCE,
         .first = key.type == TSM_STRING ? tsm_alloc(TSM_BATCH_ROWS * sizeof *b->first) : NULL,
         .numbers = tsm_type_is_number(key.type) ? NULL
