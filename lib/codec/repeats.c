@@ -3,7 +3,7 @@
 
 #include "base/banned.h"
 
-enum { SHORT = 16, SLOT_BITS = 8, CHUNK = 256 };
+enum { SHORT = 16, SLOT_BITS = 8, CHUNK = 256, PATIENCE = 32 };
 
 struct sample { /* bytes of a string: all of them, unless it is longer than SHORT */
     uint64_t head, tail;
@@ -38,7 +38,8 @@ void tsm_find_repeats(const struct tsm_str *s, const uint8_t *nulls, size_t n, u
 {
     struct sample samples[1 << SLOT_BITS];
     uint32_t slots[1 << SLOT_BITS] = {0}; /* index + 1 of the last new string with this hash */
-    for (size_t i = 0; i < n;) {
+    size_t i = 0;
+    for (size_t fresh = 0; i < n && fresh < PATIENCE + i / 4 * 3;) {
         struct tsm_str x = s[i];
         if (nulls && nulls[i]) {
             first[i] = (uint32_t)i;
@@ -53,11 +54,14 @@ void tsm_find_repeats(const struct tsm_str *s, const uint8_t *nulls, size_t n, u
             known = (uint32_t)i;
             slots[at] = known + 1;
             samples[at] = a;
+            fresh++;
         }
         do /* the decoders give the strings of a run the same bytes */
             first[i++] = known;
         while (i < n && s[i].p == x.p && s[i].n == x.n && !(nulls && nulls[i]));
     }
+    for (; i < n; i++) /* nearly all strings differ, as log lines do */
+        first[i] = (uint32_t)i;
 }
 
 void tsm_find_word(const struct tsm_str *s, size_t n, struct tsm_str word, uint8_t *out)

@@ -390,6 +390,8 @@ void tsm_select_value(union tsm_num *v, size_t n, size_t k, enum tsm_type type)
 
 /* ---- distinct values ------------------------------------------------------------------------- */
 
+enum { AHEAD = 16 }; /* values: their slots are prefetched, as a large table is in no cache */
+
 /* The top bits of this product spread a range of integers evenly, without collisions. */
 INLINE size_t slot_of(enum tsm_type type, union tsm_num v, int shift)
 {
@@ -415,6 +417,8 @@ static void table_grow(struct tsm_value_set *h, enum tsm_type type, const union 
     h->mask = size - 1;
     h->shift = __builtin_clzll(h->mask);
     for (size_t i = 0; i < n; i++) {
+        if (type != TSM_STRING && i + AHEAD < n)
+            __builtin_prefetch(&h->slots[slot_of(type, v[i + AHEAD], h->shift)], 1);
         size_t at = slot_of(type, v[i], h->shift);
         while (h->slots[at])
             at = (at + 1) & h->mask;
@@ -426,7 +430,6 @@ INLINE void add_to_table(struct tsm_value_set *d, enum tsm_type type, const int6
                          const union tsm_num *v, size_t n, int64_t *tt, union tsm_num *tv)
 {
     enum { SMALL = 1 << 16 }; /* slots; such a table is kept emptier, as collisions cost most */
-    enum { AHEAD = 16 };      /* values; a larger table is not in the processor's cache */
     struct tsm_value_set s = *d;
     for (size_t i = 0; i < n; i++) {
         if (s.mask >= SMALL && type != TSM_STRING && i + 2 * AHEAD < n) {

@@ -405,7 +405,7 @@ size_t tsm_agg_series_per_task(const struct tsm_agg_wave *w)
     bool heavy = false; /* each task fills a large array or set of its own, to be joined later */
     for (const struct tsm_agg_call *c = w->a->calls; c < w->a->calls + w->a->ncalls; c++)
         heavy |= (tsm_agg_is_dense(w, c) && w->nwindows > MANY_WINDOWS) ||
-                 (tsm_agg_is_distinct(c) && !w->a->r->c->interval);
+                 (tsm_agg_is_distinct(c) && tsm_type_is_number(c->type) && !w->a->r->c->interval);
     size_t per = w->nseries / (heavy && w->nmembers < HEAVY_TASKS ? HEAVY_TASKS : TASKS) + 1;
     return per < MOST ? per : MOST;
 }
