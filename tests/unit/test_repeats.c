@@ -20,7 +20,7 @@ static struct tsm_str strings[MOST];
 
 static size_t below(size_t n)
 {
-    return (size_t)rand_r(&seed) % n;
+    return n ? (size_t)rand_r(&seed) % n : 0;
 }
 
 /* Each has an allocation of its exact size, so that a sanitizer sees a read beyond it. */

@@ -432,9 +432,9 @@ INLINE void add_to_table(struct tsm_value_set *d, enum tsm_type type, const int6
     enum { SMALL = 1 << 16 }; /* slots; such a table is kept emptier, as collisions cost most */
     struct tsm_value_set s = *d;
     for (size_t i = 0; i < n; i++) {
-        if (s.mask >= SMALL && type != TSM_STRING && i + 2 * AHEAD < n) {
+        if (s.mask >= SMALL && type != TSM_STRING && i + AHEAD + AHEAD < n) {
             uint32_t soon = s.slots[slot_of(type, v[i + AHEAD], s.shift)];
-            __builtin_prefetch(&s.slots[slot_of(type, v[i + 2 * AHEAD], s.shift)]);
+            __builtin_prefetch(&s.slots[slot_of(type, v[i + AHEAD + AHEAD], s.shift)]);
             __builtin_prefetch(&tv[soon - (soon != 0)]);
         }
         size_t at = slot_of(type, v[i], s.shift);

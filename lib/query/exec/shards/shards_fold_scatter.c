@@ -44,7 +44,7 @@ static bool qualifies(const struct tsm_agg_scatter *s, int64_t tmin, int64_t tma
     const struct tsm_agg_wave *w = s->w;
     uint64_t interval = (uint64_t)w->a->r->c->interval, base = (uint64_t)w->base;
     if (!s->dense || !interval || w->borders.pieces || tmin < w->base ||
-        ((uint64_t)tmax - (uint64_t)tmin) / interval < n / SPARSE || n < SPARSE)
+        ((uint64_t)tmax - (uint64_t)tmin) / interval < n / SPARSE)
         return false;
     uint64_t from = ((uint64_t)tmin - base) / interval, to = ((uint64_t)tmax - base) / interval;
     for (uint32_t c = s->first; c != UINT32_MAX; c = w->next[c]) {
@@ -63,20 +63,21 @@ static void scatter(const struct tsm_agg_scatter *s, const int64_t *t, const uni
 {
     const struct tsm_agg_wave *w = s->w;
     uint64_t interval = (uint64_t)w->a->r->c->interval, inverse = UINT64_MAX / interval;
-    uint32_t slots[CHUNK], first = UINT32_MAX;
+    uint32_t slots[CHUNK];
+    const struct tsm_agg_dense *done = NULL; /* the slots are those of this array */
     tsm_strategy_note(w->a->r, TSM_USE_INTERVAL_SCATTER, true);
     for (uint32_t c = s->first; c != UINT32_MAX; c = w->next[c]) {
         const struct tsm_agg_call *call = &w->a->calls[c];
         const struct tsm_agg_dense *d = &s->dense[c];
         if (call->method != TSM_AGG_FOLD)
             continue;
-        for (size_t i = 0; i < n && first != d->first; i++) {
+        for (size_t i = done && done->first == d->first ? n : 0; i < n; i++) {
             /* The product is the quotient, or one less. */
             uint64_t since = (uint64_t)t[i] - (uint64_t)w->base,
                      slot = (uint64_t)((unsigned __int128)since * inverse >> 64);
             slots[i] = (uint32_t)slot + (since - slot * interval >= interval) - d->first;
         }
-        first = d->first;
+        done = d;
         if (call->type == TSM_FLOAT && tsm_fold_kind(call->fn, TSM_FLOAT) == TSM_ACC_EXACT_SUM)
             add_sums(d, slots, &v->f, n, s->arena);
         else
@@ -86,7 +87,7 @@ static void scatter(const struct tsm_agg_scatter *s, const int64_t *t, const uni
 
 bool tsm_agg_scatter(struct tsm_agg_scatter s, const int64_t *t, const void *v, size_t n)
 {
-    if (!qualifies(&s, t[0], t[n - 1], n))
+    if (n < SPARSE || !qualifies(&s, t[0], t[n - 1], n))
         return false;
     for (size_t i = 0; i < n; i += CHUNK)
         scatter(&s, t + i, (const union tsm_num *)v + i, n - i < CHUNK ? n - i : CHUNK);
@@ -97,7 +98,7 @@ bool tsm_agg_scatter_regular(struct tsm_agg_scatter s, const struct tsm_regular 
 {
     uint64_t next = (uint64_t)r->first;
     int64_t t[CHUNK];
-    if (r->n == 0 || !qualifies(&s, r->first, (int64_t)(next + (r->n - 1) * r->step), r->n))
+    if (r->n < SPARSE || !qualifies(&s, r->first, (int64_t)(next + (r->n - 1) * r->step), r->n))
         return false;
     for (size_t i = 0, some; i < r->n; i += some) {
         some = r->n - i < CHUNK ? r->n - i : CHUNK;

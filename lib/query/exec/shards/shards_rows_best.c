@@ -8,6 +8,7 @@
 #include <math.h>
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/parallel.h"
 #include "base/sort.h"
 #include "codec/repeats.h"
@@ -28,6 +29,7 @@ enum {
     PATIENCE = 64,
     SMALL_GROUP = 64, /* rows beyond twice the limit */
     TASK_STRETCHES = 4,
+    FEW_STRETCHES = 16, /* they are not worth starting threads */
 };
 
 /* The rank of all texts. It is behind that of a stretch without bounds, which is 0. */
@@ -276,6 +278,7 @@ static int read_some(void *ctx, size_t task, unsigned thread, void **slot, struc
     (void)slot;
     if (!b->helpers[thread]) {
         struct tsm_best_rows *h = b->helpers[thread] = tsm_best_rows_new(b->r);
+        TSM_ASSERT(h); /* as b was made */
         begin_group(h);
         h->cutoff = b->cutoff;
         h->most_text /= b->r->jobs;
@@ -329,7 +332,7 @@ static int read_best_first(struct tsm_best_rows *b, struct tsm_err *err)
 
 static int read_stretches(struct tsm_best_rows *b, struct tsm_err *err)
 {
-    bool shared = !b->bounded && b->known && b->r->jobs > 1 && b->nstretches > 4 * TASK_STRETCHES &&
+    bool shared = !b->bounded && b->known && b->r->jobs > 1 && b->nstretches > FEW_STRETCHES &&
                   b->needed <= b->most_rows / b->r->jobs;
     b->r->plan->speculative = 1;
     int code = shared ? read_in_parallel(b, err) : read_best_first(b, err);
