@@ -312,6 +312,7 @@ struct kept {
     struct tsm_batch batch;
     uint32_t series, answer;
     size_t number;
+    size_t next; /* the state to be merged with this one; 0: none */
 };
 
 struct keeping {
@@ -437,12 +438,28 @@ static struct tsm_batch merge_all(struct tsm_arena *a, bool down, const struct t
     return both;
 }
 
+/* Chains the states of one series and function that have to be merged. */
+static void chain_kept(struct keeping *k)
+{
+    size_t ncalls = k->r->shape->ncalls;
+    size_t *later = tsm_calloc(k->r->groups.n + 1, ncalls * sizeof *later);
+    for (size_t i = k->n; i-- > 0;) {
+        struct kept *one = &k->items[i];
+        size_t *head = &later[one->series * ncalls + one->batch.state - 1];
+        if (k->as_one || has_values(k->r, &one->batch))
+            one->next = *head;
+        *head = i;
+    }
+    tsm_free(later);
+}
+
 static int give_kept(struct keeping *k, struct tsm_operator *next, struct tsm_err *err)
 {
     struct tsm_batch *pieces = tsm_realloc_array(NULL, k->n + 1, sizeof *pieces);
     int code = TSM_OK;
     if (k->n)
         qsort_r(k->items, k->n, sizeof *k->items, compare_kept, k->r);
+    chain_kept(k);
     for (size_t i = 0; i < k->n && !code; i++) {
         struct kept *one = &k->items[i];
         struct tsm_arena a = {0};
@@ -450,13 +467,9 @@ static int give_kept(struct keeping *k, struct tsm_operator *next, struct tsm_er
         if (one->batch.n == 0) /* merged into another one */
             continue;
         pieces[n++] = one->batch;
-        for (size_t j = i + 1; j < k->n && k->items[j].answer == one->answer; j++) {
-            struct kept *other = &k->items[j];
-            if (other->series != one->series || other->batch.state != one->batch.state ||
-                !(k->as_one || has_values(k->r, &one->batch)))
-                continue;
-            pieces[n++] = other->batch;
-            other->batch.n = 0;
+        for (size_t j = one->next; j; j = k->items[j].next) {
+            pieces[n++] = k->items[j].batch;
+            k->items[j].batch.n = 0;
         }
         struct tsm_batch all = merge_all(&a, k->r->c->descending, pieces, n);
         all.series = &one->series;
