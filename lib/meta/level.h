@@ -18,6 +18,7 @@ enum {
     TSM_LEVEL_RESTORED = 7,
     /* Continuous queries may use CASE, lag(), corr(), GROUP BY an expression and others. */
     TSM_LEVEL_SQL = 7,
+    TSM_LEVEL_WHOLE_SELECT = 7, /* A node runs a whole SELECT for a proxy or another node. */
 };
 
 /* An entry must have the effect that it had when it was logged. Tools, which apply changes without

@@ -7,11 +7,13 @@
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/time.h"
+#include "meta/level.h"
 #include "meta/meta_view.h"
 #include "meta/placements.h"
 #include "meta/portion.h"
 #include "proxy/shards.h"
 #include "query/change/change.h"
+#include "query/exec/remote/whole.h"
 #include "query/exec/source.h"
 #include "query/show/show_merge.h"
 #include "query/context/rows_stream.h"
@@ -245,6 +247,25 @@ static bool may_have(void *ctx, size_t machine, const struct tsm_select *s)
                       scope->list[machine].group.number);
 }
 
+static const struct tsm_remote_source *sole(const struct tsm_select_source *source,
+                                            const struct tsm_select *outermost)
+{
+    struct scope *s = ((const struct tsm_machines *)source)->ctx;
+    const struct machine *found = NULL;
+    for (size_t i = 0; i < s->machines.n; i++) {
+        if (!may_have(s, i, outermost))
+            continue;
+        if (found)
+            return NULL;
+        found = &s->list[i];
+    }
+    for (size_t i = 0; found && i < s->meta->map.ngroups; i++)
+        if (s->meta->map.groups[i].number == found->group.number &&
+            s->meta->map.groups[i].level >= TSM_LEVEL_WHOLE_SELECT)
+            return &found->remote;
+    return NULL;
+}
+
 /* ---- a map that changes while a SELECT runs -------------------------------------------------- */
 
 static bool stays(const struct tsm_placement *p, const struct tsm_database *newer)
@@ -303,7 +324,8 @@ static bool pass_fence(struct scope *s)
     return passes;
 }
 
-/* A group refuses an old map before it sends rows, so the question can be repeated. */
+/* A group refuses an old map before it sends rows, so the question can be repeated. A whole SELECT
+ * may find out later: it begins anew if the client has no rows yet. */
 static int ask(void *ctx, struct tsm_str question, struct tsm_sink *answer, struct tsm_err *err)
 {
     struct machine *m = ctx;
@@ -311,7 +333,7 @@ static int ask(void *ctx, struct tsm_str question, struct tsm_sink *answer, stru
     int rc;
     do
         rc = ask_rows(m, &r, answer, err);
-    while (rc == TSM_EMOVED && pass_fence(m->scope));
+    while (rc == TSM_EMOVED && !tsm_whole_is_asked(question) && pass_fence(m->scope));
     return rc;
 }
 
@@ -505,6 +527,7 @@ struct tsm_query_scope *tsm_scope_new(tsm_scope_meta_fn *meta, void *ctx,
     s->machines = (struct tsm_machines){
         .all = s->all, .n = n, .begin = begin, .may_have = may_have, .ctx = s};
     tsm_machines_init(&s->machines);
+    s->machines.source.sole = sole;
     s->base = (struct tsm_query_scope){.source = &s->machines.source, .show = show, .show_ctx = s};
     return &s->base;
 }

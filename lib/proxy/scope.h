@@ -1,7 +1,7 @@
 /*
  * proxy/scope.h: what a query of a proxy reads: the groups of a cluster. The executor runs here. It
  * asks the groups for points (query/exec/source.h), and merges their answers to SHOW
- * (query/show/show_merge.h).
+ * (query/show/show_merge.h). A SELECT that needs only one group goes there as a whole.
  *
  * Only groups that have a measurement of the query are asked. When one of them does not answer, the
  * statement fails and names it; others are not concerned.

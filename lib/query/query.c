@@ -270,7 +270,7 @@ static int run_select(struct tsm_query_ctx *q, const struct tsm_select *s, struc
 {
     int rc = check_sources(s, err);
     if (rc == TSM_OK)
-        rc = s->target ? tsm_into_run(q, s, sink, err) : tsm_select_run(q, s, sink, err);
+        rc = s->target ? tsm_into_run(q, s, sink, err) : tsm_select_run_anywhere(q, s, sink, err);
     if (s->target)
         tsm_query_ctx_forget(q); /* there are new points, and perhaps new shards */
     if (rc == TSM_OK && s->target && q->opt->read_only)

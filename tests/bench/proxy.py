@@ -33,6 +33,7 @@ BATCHES = [("shared series", 4000, 2, 10000, False), ("disjoint series", 40000, 
 QUERIES = [("the last value of a series", "SELECT last(humidity) FROM devices WHERE devname = 'dev_7'"),
            ("one series by hours", "SELECT mean(humidity) FROM devices WHERE devname = 'dev_7' GROUP BY time(1h)"),
            ("all series by a tag", "SELECT max(humidity) FROM devices GROUP BY devgroup"),
+           ("the ten highest rows", "SELECT * FROM devices ORDER BY humidity DESC LIMIT 10"),
            ("100,000 rows", "SELECT humidity FROM devices LIMIT 100000"),
            ("the values of a tag", "SHOW TAG VALUES FROM devices WITH KEY = devgroup")]
 
@@ -80,7 +81,7 @@ def milliseconds(server, query):
 
 
 def ask(results, path):
-    """The group is one of a cluster, so that the proxy itself carries out the queries."""
+    """The group is one of a cluster, so that the proxy goes by the map."""
     results.table("Queries through tsm-proxy, and straight to the group; median of %d" % TIMES, ["query", "straight", "through the proxy"])
     group = Raftd(fresh("asked"), *SMALL)
     with Cluster(fresh("asking"), "--query-memory", "512M", servers=share_map([group])) as proxy:
@@ -91,6 +92,18 @@ def ask(results, path):
             taken = [sorted(x) for x in zip(*((milliseconds(group, query), milliseconds(proxy, query)) for _ in range(TIMES)))]
             results.figures[name] = taken
             results.row(name, ["%.1f ms" % x[TIMES // 2] for x in taken])
+
+
+def split(results):
+    results.table("The top hosts of a measurement that is split by host", ["hosts", "through the proxy"])
+    query = "SELECT top(v, 5) FROM (SELECT mean(v) AS v FROM m%d GROUP BY host)"
+    with Cluster(fresh("split")) as proxy:
+        proxy.execute("CREATE DATABASE db")
+        for hosts in 6000, 60000:
+            proxy.cluster("place", "db.m%d" % hosts, "--by", "host")
+            proxy.request("POST", "/write?db=db", "".join("m%d,host=h%d v=%d 1\n" % (hosts, h, h) for h in range(hosts)))
+            taken = results.figures["top of %d" % hosts] = min(milliseconds(proxy, query % hosts) for _ in range(3))
+            results.row(str(hosts), ["%.1f ms" % taken])
 
 
 def load_group(programs, proxied, path, clients, batch, separate):
@@ -157,6 +170,7 @@ def main():
             measure(results, path)
         if "queries" in parts:
             ask(results, path)
+            split(results)
         if "group" in parts:
             keep_up(results)
     finally:

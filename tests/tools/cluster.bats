@@ -201,6 +201,27 @@ group_of() {
     [[ $(tail -n 1 <&5) == *'"the end"'* ]]
 }
 
+@test "the only group of a query runs it whole, also while another measurement moves" {
+    stop 2
+    start_proxy 2 --query-memory 4M
+    cluster place x.a 1
+    cluster place x.b 1
+    cluster place x.c 2
+    ready 2
+    for k in {1..30}; do # more than the sockets hold
+        seq -f "a s=\"$(printf %020000d 0)\" %.0f" "${k}00" "${k}49" >points
+        [ "$(write @points)" = 204 ]
+    done
+    [ "$(write $'b s="the end" 1\nc v=1 1')" = 204 ]
+    # The proxy has no memory for these rows.
+    [[ $(reply 2 "SELECT count(s) FROM (SELECT s FROM a ORDER BY s LIMIT 1400)") == *',1400]'* ]]
+    exec 5< <(curl -sS "$(url 2)/query?db=x&chunked=true&chunk_size=10" \
+        -d "q=SELECT last(*) AS * FROM a, b WHERE time < 4000 GROUP BY time(1ns) fill(none)")
+    read -r _ <&5
+    cluster move x.c 1
+    [[ $(tail -n 1 <&5) == *'"the end"'* ]]
+}
+
 @test "parts of a measurement that is split move while it is written and read" {
     cluster place x.a --by n
     keep_writing() {

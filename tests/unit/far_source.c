@@ -62,6 +62,19 @@ void far_source_open(struct far_source *s, const struct tsm_query_options *opt)
     tsm_remote_source_init(&s->remote);
 }
 
+static const struct tsm_remote_source *itself(const struct tsm_select_source *s,
+                                              const struct tsm_select *outermost)
+{
+    (void)outermost;
+    return (const struct tsm_remote_source *)s;
+}
+
+void far_source_run_whole(struct far_source *s)
+{
+    s->remote.source.sole = itself;
+    s->options.now = 0; /* The request has the time. */
+}
+
 void far_source_close(struct far_source *s)
 {
     tsm_directory_close(s->directory, NULL);

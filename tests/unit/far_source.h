@@ -21,6 +21,8 @@ struct far_source {
 /* opt is what the other machine has: a directory, jobs, memory. Set remote.source as the source of
  * the query's own options. */
 void far_source_open(struct far_source *s, const struct tsm_query_options *opt);
+/* From now on the other machine runs whole statements. */
+void far_source_run_whole(struct far_source *s);
 void far_source_close(struct far_source *s);
 
 #endif

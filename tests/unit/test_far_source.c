@@ -90,6 +90,65 @@ static void test_asks(void **state)
     }
 }
 
+static void of_another_release(struct tsm_buf *question)
+{
+    if (question->data[0] == 0)
+        question->data[2] ^= 1;
+}
+
+static void with_into(struct tsm_buf *question)
+{
+    char *from = memmem(question->data, question->len, " FROM m", 7);
+    if (!from)
+        return;
+    question->len = (size_t)(from - (char *)question->data);
+    tsm_buf_puts(question, " INTO copy FROM m");
+}
+
+/* One request is enough, unless the other machine declines. */
+static void expect_whole(const struct tsm_query_options *near, const char *query,
+                         void (*spoil)(struct tsm_buf *), bool declines)
+{
+    struct tsm_query_options far = *near;
+    struct far_source source;
+    far_source_open(&source, near);
+    far_source_run_whole(&source);
+    source.spoil_question = spoil;
+    far.source = &source.remote.source;
+    char *want = query_answer(near, tsm_str_of(query)),
+         *got = query_answer(&far, tsm_str_of(query));
+    if (!strstr(want, "values"))
+        fail_msg("%s: %s", query, want);
+    assert_string_equal(got, want);
+    assert_int_equal(source.asked > 1, declines);
+    far_source_close(&source);
+    tsm_free(want);
+    tsm_free(got);
+}
+
+static void test_whole(void **state)
+{
+    static const char *const more[] = {
+        "SELECT * FROM m ORDER BY v DESC, i LIMIT 10",
+        "SELECT count(v) FROM m WHERE time > now() - 3800ns tz('Asia/Kolkata')",
+        "SELECT mean(*) AS * FROM /m/ GROUP BY host HAVING mean(v) > 1 SLIMIT 2",
+        "SELECT CASE WHEN s IS NULL THEN 0.1234567 ELSE lag(v) END FROM m GROUP BY * LIMIT 4",
+    };
+    struct tsm_query_options near = options();
+    (void)state;
+    for (size_t i = 0; i < QUERIES; i++)
+        expect_whole(&near, queries[i], NULL, false);
+    for (size_t i = 0; i < sizeof more / sizeof *more; i++)
+        expect_whole(&near, more[i], NULL, false);
+    expect_whole(&near, "SELECT max(v) FROM m", of_another_release, true);
+    expect_whole(&near, "SELECT max(v) FROM m", with_into, true);
+    struct tsm_binding x = {TSM_STR("x"), TSM_TOK_STRING, TSM_STR("h'1")};
+    near.bindings = &(struct tsm_bindings){&x, 1};
+    expect_whole(&near, "SELECT max(v) FROM m WHERE host != $x", NULL, false);
+    x.value = TSM_STR("h\r1");
+    expect_whole(&near, "SELECT max(v) FROM m WHERE host != $x", NULL, true);
+}
+
 /* The other machine has memory for one function at a time. */
 static void test_memory(void **state)
 {
@@ -212,6 +271,8 @@ static void test_damage(void **state)
     for (int i = 0; i < 400 * (int)QUERIES; i++) {
         far_source_open(&source, &near);
         far.source = &source.remote.source;
+        if (i % 7 == 0)
+            far_source_run_whole(&source);
         if (i % 2)
             source.spoil_question = spoil;
         else
@@ -228,8 +289,8 @@ static void test_damage(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_asks), cmocka_unit_test(test_memory),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_asks),  cmocka_unit_test(test_memory),
                                        cmocka_unit_test(test_error), cmocka_unit_test(test_split),
-                                       cmocka_unit_test(test_damage)};
+                                       cmocka_unit_test(test_whole), cmocka_unit_test(test_damage)};
     return cmocka_run_group_tests(tests, setup, teardown);
 }

@@ -63,9 +63,9 @@ static void no_reject(void *ctx, uint32_t line, struct tsm_str point, const char
     fail_msg("line %u: %.*s: %s", line, (int)point.n, point.p, cause);
 }
 
-/* Where the points are: here, on another machine, or by measurement on two others.
- * test_far_source.c has measurements that are split. */
-enum place { NEAR, FAR, BY_MEASUREMENT, PLACES };
+/* Where the points are: here, on another machine that runs the whole statement or gives them, or by
+ * measurement on two others. test_far_source.c has measurements that are split. */
+enum place { NEAR, WHOLE, FAR, BY_MEASUREMENT, PLACES };
 #define MACHINES ((size_t)2)
 static char dirs[PLACES][MACHINES][80];
 
@@ -161,8 +161,10 @@ static char *answer_from(const char *database, struct tsm_str query, unsigned jo
         remotes[i] = &source[i].remote;
     }
     tsm_machines_init(&machines);
+    if (place == WHOLE)
+        far_source_run_whole(&source[0]);
     if (place)
-        o.source = place == FAR ? &remotes[0]->source : &machines.source;
+        o.source = place <= FAR ? &remotes[0]->source : &machines.source;
     struct tsm_result_options ro = {.format = TSM_FORMAT_JSON};
     struct tsm_output out;
     tsm_output_init(&out, 1);
@@ -173,6 +175,8 @@ static char *answer_from(const char *database, struct tsm_str query, unsigned jo
     tsm_account_enter(&account);
     int code = tsm_query_run(&o, query, sink, NULL, &err);
     tsm_account_enter(NULL);
+    if (place == WHOLE && !memchr(query.p, ';', query.n)) /* It has not declined. */
+        assert_in_range(source[0].asked, 0, 1);
     if (code == TSM_EPARSE) {
         tsm_result_writer_free(sink);
         tsm_buf_reset(&out.buf);
@@ -202,11 +206,8 @@ static void test_case(void **state)
         unsigned jobs;
         size_t memory;
         enum place place;
-    } runs[] = {{1, 64 << 20, NEAR},
-                {3, 64 << 20, NEAR},
-                {2, 300 << 10, NEAR},
-                {1, 64 << 20, FAR},
-                {1, 64 << 20, BY_MEASUREMENT}};
+    } runs[] = {{1, 64 << 20, NEAR},  {3, 64 << 20, NEAR}, {2, 300 << 10, NEAR},
+                {1, 64 << 20, WHOLE}, {1, 64 << 20, FAR},  {1, 64 << 20, BY_MEASUREMENT}};
     size_t n = sizeof runs / sizeof *runs, step = (size_t)sized_if_sanitized((int)n, 1);
     for (size_t i = (size_t)(c - cases) % step; i < n; i += step) {
         char *got = answer_from(c->file->database, c->query, runs[i].jobs, runs[i].memory,

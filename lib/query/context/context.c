@@ -173,6 +173,7 @@ int tsm_query_ctx_rp(struct tsm_query_ctx *q, struct tsm_str database, struct ts
 struct shard_list {
     struct tsm_shard **shards;
     size_t n, cap;
+    bool opened; /* not all were open before */
 };
 
 static void remember(struct tsm_query_ctx *q, struct tsm_shard *s)
@@ -201,6 +202,7 @@ static int open_shard(struct tsm_query_ctx *q, const struct tsm_database *db,
 {
     struct tsm_shard *s = find_open(q, id);
     if (!s) {
+        out->opened = true;
         int rc = q->backend->open_shard(q->backend->ctx, db->name, rp->name, id, &q->damage, &s,
                                         err);
         if (rc == TSM_ENOTFOUND)
@@ -264,10 +266,14 @@ static int give(struct shard_list *list, int rc, struct tsm_shard ***shards, siz
 }
 
 /* Points may have come or gone between the look at the map and the opening of their shard. Then the
- * map has changed by now, too. */
-static int check_group(const struct tsm_query_ctx *q, struct tsm_err *err)
+ * map has changed by now, too. Shards that were open before have passed this check, also if the
+ * opening of others has failed with rc. */
+static int check_group(const struct tsm_query_ctx *q, const struct shard_list *list, int rc,
+                       struct tsm_err *err)
 {
-    return q->opt->group ? q->opt->check_group(q->opt->check_group_ctx, err) : TSM_OK;
+    bool due = q->opt->group && (list->opened || (rc == TSM_OK && !list->n));
+    int moved = due ? q->opt->check_group(q->opt->check_group_ctx, err) : TSM_OK;
+    return moved != TSM_OK ? moved : rc;
 }
 
 int tsm_query_ctx_await(struct tsm_query_ctx *q, const struct tsm_read_reach *reach,
@@ -293,7 +299,7 @@ int tsm_query_ctx_shards(struct tsm_query_ctx *q, struct tsm_str database, struc
     if (rc == TSM_OK)
         rc = q->loose ? open_loose(q, &list, err)
                       : open_policy(q, db, policy, tmin, tmax, &list, err);
-    return give(&list, rc == TSM_OK ? check_group(q, err) : rc, shards, n);
+    return give(&list, check_group(q, &list, rc, err), shards, n);
 }
 
 int tsm_query_ctx_all_shards(struct tsm_query_ctx *q, struct tsm_str database, int64_t tmin,
@@ -307,5 +313,5 @@ int tsm_query_ctx_all_shards(struct tsm_query_ctx *q, struct tsm_str database, i
                           : open_loose(q, &list, err);
     for (size_t i = 0; db && i < db->nrps && rc == TSM_OK; i++)
         rc = open_policy(q, db, &db->rps[i], tmin, tmax, &list, err);
-    return give(&list, rc == TSM_OK ? check_group(q, err) : rc, shards, n);
+    return give(&list, check_group(q, &list, rc, err), shards, n);
 }

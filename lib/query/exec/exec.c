@@ -1,6 +1,7 @@
 /* query/exec/exec.c: runs a SELECT. */
 #include "query/exec/exec.h"
 
+#include "query/exec/remote/whole.h"
 #include "query/exec/run.h"
 #include "query/exec/shift_plan.h"
 #include "base/banned.h"
@@ -26,9 +27,11 @@ int tsm_select_check_sources(struct tsm_query_ctx *q, const struct tsm_select *s
     return TSM_OK;
 }
 
-int tsm_select_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm_sink *sink,
-                   struct tsm_err *err)
+static int run(struct tsm_query_ctx *q, const struct tsm_select *s, bool parsed,
+               struct tsm_sink *sink, struct tsm_err *err)
 {
+    const struct tsm_select_source *from = q->opt->source;
+    bool ran = false;
     struct tsm_arena arena = {0};
     struct tsm_compiled c;
     int code = tsm_select_check_sources(q, s, err);
@@ -36,8 +39,27 @@ int tsm_select_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct t
         code = tsm_compile(&arena, s, q->opt, &c, err);
     if (!code)
         code = tsm_shift_plan(&c, q->opt->now, err);
-    if (!code)
+    if (!code && from && from->begin)
+        code = from->begin(from, c.stmt, err);
+    const struct tsm_remote_source *sole = !code && parsed && from && from->sole
+                                               ? from->sole(from, c.stmt)
+                                               : NULL;
+    if (sole)
+        code = tsm_whole_ask(sole, q->opt, s, sink, &ran, err);
+    if (!code && !ran)
         code = tsm_query_ctx_check(q, tsm_run_select(q, s, &c, sink, err), err);
     tsm_arena_release(&arena);
     return code;
+}
+
+int tsm_select_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm_sink *sink,
+                   struct tsm_err *err)
+{
+    return run(q, s, false, sink, err);
+}
+
+int tsm_select_run_anywhere(struct tsm_query_ctx *q, const struct tsm_select *s,
+                            struct tsm_sink *sink, struct tsm_err *err)
+{
+    return run(q, s, true, sink, err);
 }

@@ -43,6 +43,9 @@
  */
 int tsm_select_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm_sink *sink,
                    struct tsm_err *err);
+/* The same for a statement without INTO, as the parser has made it. Another machine may run it. */
+int tsm_select_run_anywhere(struct tsm_query_ctx *q, const struct tsm_select *s,
+                            struct tsm_sink *sink, struct tsm_err *err);
 
 /* The databases of all sources: influxd looks for them before anything else. TSM_EQUERY. */
 int tsm_select_check_sources(struct tsm_query_ctx *q, const struct tsm_select *s,

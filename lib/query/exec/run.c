@@ -734,8 +734,6 @@ int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_select *s,
 {
     struct tsm_each each = {.q = q, .stmt = s, .source = source_of(q), .select = run_measurement};
     int code = tsm_strategy_begin(q, err);
-    if (!code && each.source->begin)
-        code = each.source->begin(each.source, c->stmt, err);
     if (!code && tsm_runs_for_each_measurement(s))
         return tsm_each_measurement(&each, c, sink, err);
     return code ? code : run_checked(q, c, &each, sink, err);

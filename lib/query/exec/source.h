@@ -11,6 +11,7 @@
 
 #include "query/exec/operator.h"
 
+struct tsm_remote_source;
 struct tsm_run;
 struct tsm_select;
 
@@ -36,6 +37,10 @@ struct tsm_select_source {
     /* Is called once for a statement, before all others; may be NULL. */
     int (*begin)(const struct tsm_select_source *s, const struct tsm_select *outermost,
                  struct tsm_err *err);
+    /* After begin(): the machine that can run the whole statement (remote/whole.h), or NULL. May
+     * be NULL. */
+    const struct tsm_remote_source *(*sole)(const struct tsm_select_source *s,
+                                            const struct tsm_select *outermost);
     /* Functions are to read the measurement as a subquery that is folded by row (formulas.h). */
     bool by_row;
 };

@@ -1,0 +1,25 @@
+/*
+ * query/exec/remote/whole.h: hands a whole SELECT to the one machine that has all its sources. That
+ * takes one request, only the result travels, and all optimizations of local shards apply.
+ *
+ * The request has the statement's text. A machine that might understand it differently declines:
+ * one of another release, or one whose parsed statement does not print as the same text.
+ */
+#ifndef TSM_QUERY_WHOLE_H
+#define TSM_QUERY_WHOLE_H
+
+#include "query/context/context.h"
+#include "query/exec/source.h"
+
+/* Gives the machine's result to sink, as tsm_select_run() would. If the machine declines, *ran is
+ * false, and the sink has not been called. */
+int tsm_whole_ask(const struct tsm_remote_source *machine, const struct tsm_query_options *opt,
+                  const struct tsm_select *s, struct tsm_sink *sink, bool *ran,
+                  struct tsm_err *err);
+
+/* Whether a request to tsm_source_answer() is of this kind. */
+bool tsm_whole_is_asked(struct tsm_str request);
+int tsm_whole_answer(const struct tsm_query_options *opt, struct tsm_str request,
+                     struct tsm_sink *sink, struct tsm_err *err);
+
+#endif
