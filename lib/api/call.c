@@ -359,9 +359,13 @@ static void stuck(struct tsm_request *r, const struct tsm_err *why)
 
 void tsm_call_stream(struct tsm_request *r)
 {
+    enum { HOLD_MOST = 8 << 20, HOLD_SHARE = 32 }; /* held text counts as memory of the query */
     bool gzip = tsm_request_takes_gzip(r);
-    r->stream = tsm_stream_new(
-        r, (struct tsm_stream_options){gzip, &tsm_call(r)->api->overflow, is_in_way, stuck});
+    bool chunked = tsm_str_eq(tsm_request_value(r, TSM_STR("chunked")), TSM_STR("true"));
+    size_t hold = (size_t)tsm_min_u64(HOLD_MOST, tsm_call(r)->opt->query_memory / HOLD_SHARE);
+    r->stream = tsm_stream_new(r,
+                               (struct tsm_stream_options){gzip, &tsm_call(r)->api->overflow,
+                                                           is_in_way, stuck, chunked ? 0 : hold});
     if (gzip)
         tsm_request_header(r, "Content-Encoding", TSM_STR("gzip"));
     r->status = TSM_HTTP_OK;

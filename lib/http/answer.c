@@ -82,10 +82,11 @@ static void pack_text(struct tsm_request *r)
         r->text.len < GZIP_FROM || !tsm_request_takes_gzip(r))
         return;
     tsm_account_enter(&r->account);
-    tsm_gzip(&packed, tsm_buf_view(&r->text));
-    tsm_buf_release(&r->text);
-    r->text = packed;
-    tsm_request_header(r, "Content-Encoding", TSM_STR("gzip"));
+    if (tsm_gzip(&packed, tsm_buf_view(&r->text))) {
+        tsm_buf_release(&r->text);
+        r->text = packed;
+        tsm_request_header(r, "Content-Encoding", TSM_STR("gzip"));
+    }
     tsm_account_enter(NULL);
 }
 

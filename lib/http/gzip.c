@@ -13,10 +13,10 @@
 #include "base/account.h"
 #include "base/alloc.h"
 
-#include "base/assert.h"
 #include "base/banned.h"
 
 enum { STEP = 64 << 10, GZIP = 16, WHOLE_MOST = 4 << 20, RATIO_MOST = 1032 /* of deflate */ };
+enum { FASTEST = 1 }; /* a level of compression */
 
 struct tsm_gunzip {
     z_stream z;
@@ -141,17 +141,13 @@ int tsm_gunzip_end(struct tsm_gunzip *g, uint64_t limit, struct tsm_buf *out, st
     return g->begun ? tsm_err_set(err, TSM_EPARSE, "unexpected EOF") : TSM_OK;
 }
 
-void tsm_gzip(struct tsm_buf *out, struct tsm_str text)
+bool tsm_gzip(struct tsm_buf *out, struct tsm_str text)
 {
-    z_stream z = {.zalloc = tsm_zlib_alloc, .zfree = tsm_zlib_free};
-    int rc = deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, MAX_WBITS + GZIP, 8, Z_DEFAULT_STRATEGY);
-    TSM_ASSERT(rc == Z_OK); /* tsm_zlib_alloc() never fails */
-    size_t room = deflateBound(&z, text.n);
-    z.next_in = (uint8_t *)(uintptr_t)text.p;
-    z.avail_in = (unsigned)text.n;
-    z.next_out = tsm_buf_room(out, room);
-    z.avail_out = (unsigned)room;
-    (void)deflate(&z, Z_FINISH);
-    out->len += z.total_out;
-    deflateEnd(&z);
+    struct libdeflate_compressor *c = libdeflate_alloc_compressor(FASTEST);
+    if (!c)
+        return false;
+    size_t room = libdeflate_gzip_compress_bound(c, text.n);
+    out->len += libdeflate_gzip_compress(c, text.p, text.n, tsm_buf_room(out, room), room);
+    libdeflate_free_compressor(c);
+    return true;
 }

@@ -18,7 +18,7 @@ int tsm_gunzip_feed(struct tsm_gunzip *g, const uint8_t *p, size_t n, uint64_t l
 /* The body has ended: appends the rest. Errors as above; also when it should not have ended. */
 int tsm_gunzip_end(struct tsm_gunzip *g, uint64_t limit, struct tsm_buf *out, struct tsm_err *err);
 
-/* Appends the packed text. */
-void tsm_gzip(struct tsm_buf *out, struct tsm_str text);
+/* Appends the packed text. False: there is no memory for the compressor. */
+bool tsm_gzip(struct tsm_buf *out, struct tsm_str text);
 
 #endif

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "http/gzip.h"
 #include "http/request.h"
 #include "http/wakeups.h"
 
@@ -38,6 +39,7 @@ struct tsm_stream {
     bool cut; /* the query was ended while it waited for room: some bytes are missing */
     z_stream z;
     struct tsm_buf packed;
+    struct tsm_buf held; /* the whole text so far, until opt.hold becomes 0 */
 };
 
 struct tsm_stream *tsm_stream_new(struct tsm_request *r, struct tsm_stream_options opt)
@@ -65,6 +67,7 @@ void tsm_stream_free(struct tsm_stream *s)
         deflateEnd(&s->z);
     tsm_overflow_clear(&s->file);
     tsm_buf_release(&s->packed);
+    tsm_buf_release(&s->held);
     pthread_cond_destroy(&s->room);
     pthread_mutex_destroy(&s->mutex);
     tsm_free(s->ring);
@@ -176,11 +179,29 @@ static void pack(struct tsm_stream *s, const void *p, size_t n, int flush)
     } while (s->z.avail_out == 0);
 }
 
+/* Packs the held text as the beginning of a longer answer. */
+static int stop_holding(struct tsm_stream *s, struct tsm_err *err)
+{
+    pack(s, s->held.data, s->held.len, Z_NO_FLUSH);
+    tsm_buf_release(&s->held);
+    s->opt.hold = 0;
+    int rc = put_bytes(s, s->packed.data, s->packed.len, err);
+    tsm_buf_release(&s->packed);
+    return rc;
+}
+
 int tsm_stream_put(void *stream, const void *p, size_t n, struct tsm_err *err)
 {
     struct tsm_stream *s = stream;
     if (!s->opt.gzip)
         return put_bytes(s, p, n, err);
+    if (s->held.len + n <= s->opt.hold) {
+        tsm_buf_add(&s->held, p, n);
+        return TSM_OK;
+    }
+    int rc = s->opt.hold ? stop_holding(s, err) : TSM_OK;
+    if (rc != TSM_OK)
+        return rc;
     pack(s, p, n, Z_SYNC_FLUSH); /* flushed: the reader may be waiting for these bytes */
     return put_bytes(s, s->packed.data, s->packed.len, err);
 }
@@ -188,7 +209,9 @@ int tsm_stream_put(void *stream, const void *p, size_t n, struct tsm_err *err)
 void tsm_stream_end(struct tsm_stream *s, bool failed)
 {
     if (s->opt.gzip && !failed) {
-        pack(s, NULL, 0, Z_FINISH);
+        if (!s->held.len || !tsm_gzip(&s->packed, tsm_buf_view(&s->held)))
+            pack(s, s->held.data, s->held.len, Z_FINISH);
+        tsm_buf_release(&s->held);
         failed = put_bytes(s, s->packed.data, s->packed.len, NULL) != TSM_OK;
     }
     pthread_mutex_lock(&s->mutex);

@@ -22,6 +22,9 @@ struct tsm_stream_options {
     bool (*is_in_way)(struct tsm_request *r);
     /* It has to wait all the same, as the file cannot be written. May end the request. */
     void (*stuck)(struct tsm_request *r, const struct tsm_err *why);
+    /* With gzip: so many bytes may be held back. An answer that ends within them is packed at
+     * once, which takes half the time. */
+    size_t hold;
 };
 
 /* The caller sets r->stream, which frees it. */
