@@ -5,8 +5,10 @@
 
 #include "base/alloc.h"
 #include "base/map.h"
+#include "base/num.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "format/line_fit.h"
 #include "format/write_id.h"
 #include "influxql/parser.h"
 #include "api/rejected.h"
@@ -258,6 +260,22 @@ struct sending {
     void *ctx;
 };
 
+/* Copies the line of a point, with its time in nanoseconds. False: the point has not come from line
+ * protocol, or its line does not end in a time. No field ends in a space and digits. */
+static bool copy_line(struct tsm_buf *out, const struct tsm_point *p)
+{
+    size_t n = p->text.n;
+    if (p->text.p != p->raw_key.p)
+        return false;
+    while (n && p->text.p[n - 1] >= '0' && p->text.p[n - 1] <= '9')
+        n--;
+    if (n == p->text.n || n <= p->raw_key.n + 1 || p->text.p[n - 1] != ' ')
+        return false;
+    tsm_line_begin(out, tsm_str(p->text.p, n));
+    out->len += tsm_format_int((char *)tsm_buf_room(out, TSM_NUM_MAX), p->time);
+    return true;
+}
+
 /* Sends points [from, to). */
 static int post_points(const struct sending *s, size_t from, size_t to, struct tsm_response *head,
                        struct tsm_err *err)
@@ -265,7 +283,8 @@ static int post_points(const struct sending *s, size_t from, size_t to, struct t
     struct tsm_remote_writer *w = s->w;
     tsm_buf_reset(&w->body);
     for (size_t i = from; i < to; i++) {
-        tsm_line_point(&w->body, &s->batch->points[i], s->batch->fields);
+        if (!copy_line(&w->body, &s->batch->points[i]))
+            tsm_line_point(&w->body, &s->batch->points[i], s->batch->fields);
         tsm_buf_byte(&w->body, '\n');
     }
     return post(w, head, err);

@@ -551,7 +551,8 @@ void tsm_line_point(struct tsm_buf *out, const struct tsm_point *p, const struct
         tsm_buf_byte(out, '=');
         tsm_line_value(out, f->type, f->value);
     }
-    tsm_buf_printf(out, " %" PRId64, p->time);
+    tsm_buf_byte(out, ' ');
+    out->len += tsm_format_int((char *)tsm_buf_room(out, TSM_NUM_MAX), p->time);
 }
 
 void tsm_line_value(struct tsm_buf *out, enum tsm_type type, union tsm_value v)

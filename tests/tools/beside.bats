@@ -40,6 +40,17 @@ more() {
     same 0 "echo 'm,t=a v=$((++points)) $points' | tsm-ingest"
 }
 
+@test "lines are stored alike, however they are spelt" {
+    serve
+    printf '%s\n' 'm,b=1,a=2 v=1.50e1,i=007i 1' 'm v=2 -2' ' m v=3 3' 'm  v=4   4' 'm v=5 5 ' \
+        $'m v=6 6\r' $'m s="a 7\nb 7" 7' 'm a\ 8=8 008' $'\xef\xbb\xbfm v=9 9' 'now v=10' \
+        'now s="a 11"' 'now a\ 1=12' | tee alone/lines >served/lines
+    same 0 'tsm-ingest -q --precision s lines'
+    same 0 "tsm-query -f line 'SELECT * FROM m GROUP BY *'"
+    [ "$(grep -c '000000000$' served.out)" = 9 ]
+    same 0 "tsm-query -f line 'SELECT count(*) FROM \"now\" WHERE time > 1000d'"
+}
+
 @test "both ways: the second one has a daemon with the points in its log" {
     cp "$BATS_TEST_DIRNAME"/{both_ways.bash,with_daemon.sh} .
     printf '%s\n' 'load both_ways' '@test "one" {' 'cd "$BATS_TEST_TMPDIR"; PATH=$BUILD:$PATH' \
