@@ -23,6 +23,7 @@
 #include "store/disk/shard_lock.h"
 #include "store/engine/delete.h"
 #include "store/read/scan.h"
+#include "store/read/tag_select.h"
 #include "store/disk/shard_wal.h"
 #include "wal_maker.h"
 
@@ -186,6 +187,38 @@ static void the_range_decides(void **state)
         d = run_delete(cases[i].series, cases[i].tmin, cases[i].tmax);
         assert_int_equal(d.keys + d.files, 0);
         assert_string_equal(files(), expected);
+    }
+}
+
+/* ctx is one series of m, with the tag h. */
+static const struct tsm_wanted *narrow(void *ctx, struct tsm_str measurement, struct tsm_arena *a)
+{
+    struct tsm_wanted *w = tsm_arena_alloc(a, sizeof *w);
+    *w = (struct tsm_wanted){TSM_WANT_EQUAL, TSM_STR("h"), .value = tsm_str_of((char *)ctx + 4)};
+    return tsm_str_eq(measurement, TSM_STR("m")) ? w : NULL;
+}
+
+static void the_index_spares_other_series(void **state)
+{
+    static const struct made_value items[] = {
+        {"m,h=a#!~#v", TSM_FLOAT, 1, 1}, {"m,h=b#!~#v", TSM_FLOAT, 1, 2},
+        {"m,h=c#!~#v", TSM_FLOAT, 1, 3}, {"m,h=c#!~#w", TSM_FLOAT, 1, 4},
+        {"m,h=d#!~#v", TSM_FLOAT, 1, 5}, {"n,h=c#!~#v", TSM_FLOAT, 1, 6}};
+    /* The first series that is left shows that the file stays. */
+    static const char *const steps[][3] = {
+        {"m,h=c", "m,h=a m,h=c ", "m,h=a:1=1 m,h=b:1=2 m,h=d:1=5 n,h=c:1=6 "},
+        {"m,h=x", "m,h=a ", "m,h=a:1=1 m,h=b:1=2 m,h=d:1=5 n,h=c:1=6 "},
+        {"m,h=a", "m,h=a m,h=b ", "m,h=b:1=2 m,h=d:1=5 n,h=c:1=6 "},
+        {"m,h=d", "m,h=a m,h=b m,h=d ", "m,h=b:1=2 n,h=c:1=6 "}};
+    (void)state;
+    make(F1, items, 6);
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        struct tsm_delete d = a_delete(steps[i][0], ALL);
+        d.narrow = narrow;
+        asked[0] = '\0';
+        assert_int_equal(tsm_delete_run(&d, NULL), TSM_OK);
+        assert_string_equal(asked, steps[i][1]);
+        assert_string_equal(answer(), steps[i][2]);
     }
 }
 
@@ -639,6 +672,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         test(the_range_decides),
+        test(the_index_spares_other_series),
         test(several_files_and_what_is_written_later),
         test(ranges_add_up),
         test(older_tombstones_are_kept),

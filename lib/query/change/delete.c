@@ -21,6 +21,7 @@
 #include "query/plan/catalogue.h"
 #include "base/names.h"
 #include "query/plan/tag_filter.h"
+#include "store/read/live.h"
 
 #include "base/banned.h"
 
@@ -198,6 +199,15 @@ static bool wanted(void *ctx, struct tsm_str series)
     return yes > 0 && !rows;
 }
 
+static const struct tsm_wanted *narrow(void *ctx, struct tsm_str measurement, struct tsm_arena *a)
+{
+    struct deletion *d = ctx;
+    struct tsm_filter_fields fields = {is_field, d};
+    if (d->rc == TSM_OK)
+        d->rc = enter_measurement(d, measurement);
+    return d->rc == TSM_OK && d->selected ? tsm_filter_wanted(d->condition, &fields, a) : NULL;
+}
+
 static const struct tsm_delete_times *listed_times(void *ctx, struct tsm_str series)
 {
     struct deletion *d = ctx;
@@ -234,14 +244,51 @@ static void add_field(struct deletion *d, struct target *t, struct tsm_str measu
     t->fields[t->nfields++] = (struct field){d->raw, field};
 }
 
+static bool is_named(const struct deletion *d, struct tsm_str field)
+{
+    return tsm_name_set_find(&d->names, field, 0) != SIZE_MAX;
+}
+
+static bool file_may_have_fields(const struct deletion *d, const struct tsm_reader *r)
+{
+    bool may = !r->indexed;
+    for (uint32_t i = 0; !may && i < r->series.nmeasurements; i++) {
+        struct tsm_arena a = {0};
+        struct tsm_index_measurement m;
+        struct tsm_index_field *fields;
+        struct tsm_index_tag *tags;
+        size_t nfields, ntags;
+        may = !tsm_tag_index_measurement(&r->series, i, &m) ||
+              !tsm_tag_index_names(&r->series, &m, &a, &fields, &nfields, &tags, &ntags);
+        for (size_t f = 0; !may && f < nfields; f++)
+            may = is_named(d, fields[f].name);
+        tsm_arena_release(&a);
+    }
+    return may;
+}
+
+/* False if the indexes show that no name of the condition is a field in the shard. */
+static bool may_have_fields(const struct deletion *d, const struct tsm_shard *s)
+{
+    struct tsm_arrivals memory = {0};
+    bool may = s->log;
+    for (size_t i = 0; !may && i < s->nfiles; i++)
+        may = file_may_have_fields(d, s->files[i]);
+    tsm_memory_arrivals(tsm_live_memory(s), (struct tsm_str){0}, NULL, &memory);
+    for (size_t i = 0; !may && i < memory.n; i++)
+        for (size_t f = 0; !may && f < memory.items[i].group->n; f++)
+            may = is_named(d, memory.items[i].group->fields[f]->name);
+    tsm_free(memory.items);
+    return may;
+}
+
 /* Finds the names of the condition that are fields in the shard. */
 static void find_fields(struct deletion *d, struct target *t, const struct tsm_shard *s)
 {
     struct tsm_str series, field;
     tsm_name_set_release(&d->here);
     for (size_t i = 0; i < s->nkeys && d->names.n; i++)
-        if (tsm_shard_split(s, i, &series, &field) &&
-            tsm_name_set_find(&d->names, field, 0) != SIZE_MAX)
+        if (tsm_shard_split(s, i, &series, &field) && is_named(d, field))
             add_field(d, t, tsm_series_measurement(series), field);
     /* Keys are not quite in the order of measurements: cpu$ stands between cpu without tags and cpu
      * with tags. */
@@ -284,9 +331,12 @@ static int check_target(struct deletion *d, struct target *t)
     int rc = place->open_shard(place->ctx, d->change->database, t->rp, t->id, &s, d->err);
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
-    find_fields(d, t, s);
+    if (may_have_fields(d, s))
+        find_fields(d, t, s);
     start_target(d, t);
-    rc = tsm_shard_check(s, check_series(d, s), d->err);
+    if (t->nfields || d->nregexes || tsm_filter_asks_rows(d->condition, &tsm_filter_no_fields))
+        rc = check_series(d, s);
+    rc = tsm_shard_check(s, rc, d->err);
     place->close_shard(place->ctx, s);
     return rc;
 }
@@ -361,6 +411,7 @@ static int delete_from(struct deletion *d, const struct target *t)
         .damage = d->place->damage,
         .field = d->field,
         .wanted = wanted,
+        .narrow = narrow,
         .times = d->rows.series.n ? listed_times : NULL,
         .confirm = d->change->rows.n && d->place->confirm ? confirm_rows : NULL,
         .reads_evicted = d->change->spans.n > 0,

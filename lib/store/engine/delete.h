@@ -14,9 +14,12 @@
 #ifndef TSM_STORE_DELETE_H
 #define TSM_STORE_DELETE_H
 
+#include "base/arena.h"
 #include "base/str.h"
 #include "store/disk/damage.h"
 #include "sys/fs.h"
+
+struct tsm_wanted;
 
 /* Inclusive spans of time, which ascend and do not overlap. For single times, last is t. */
 struct tsm_delete_times {
@@ -47,9 +50,12 @@ struct tsm_delete {
     unsigned jobs;      /* threads for packing tombstones; 0: one */
     /* Whether damaged files and records are skipped. NULL: damage ends the delete. */
     const struct tsm_damage *damage;
-    /* Whether to delete this series. Called for each series key, once for each file, ascending
+    /* Whether to delete this series. Called at most once for each series key and file, ascending
      * within a file. Only one thread calls it at a time. */
     bool (*wanted)(void *ctx, struct tsm_str series_key);
+    /* For a file's index: which series of a measurement (as in keys) may be wanted; NULL if none.
+     * The result is in the arena. Without this function, all series are asked about. */
+    const struct tsm_wanted *(*narrow)(void *ctx, struct tsm_str measurement, struct tsm_arena *a);
     /* NULL: the whole range. Else called after wanted() has said yes: of this series only these
      * spans in the range go, or none. Each gets a tombstone of its own. A longer one would hit
      * values of other files when a merge passes it on to its output. */

@@ -17,6 +17,8 @@
 #include "store/disk/influx_index.h"
 #include "store/inventory/inventory.h"
 #include "store/disk/remains.h"
+#include "store/read/shard_keys.h"
+#include "store/read/tag_lookup.h"
 #include "sys/map_budget.h"
 #include "base/banned.h"
 
@@ -248,15 +250,65 @@ static bool close_gaps(struct work *w, size_t i, struct tsm_str key,
     return true;
 }
 
+static void add_range(struct tsm_key_ranges *to, struct tsm_key_range x)
+{
+    TSM_GROW(to->items, to->n + 1, to->cap);
+    to->items[to->n++] = x;
+}
+
+static bool add_candidates(const struct work *w, uint32_t measurement, struct tsm_key_ranges *to)
+{
+    struct tsm_arena a = {0};
+    struct tsm_index_measurement m;
+    struct tsm_series_numbers found = {0};
+    struct tsm_key_range x;
+    bool known = tsm_tag_index_measurement(&w->r->series, measurement, &m);
+    const struct tsm_wanted *wanted = known ? w->d->narrow(w->d->ctx, m.name, &a) : NULL;
+    if (wanted)
+        known = tsm_tag_lookup(w->r, &m, wanted, &found, &(struct tsm_err){0}) == TSM_OK;
+    if (known && found.others)
+        add_range(to, (struct tsm_key_range){m.first_key, m.end});
+    for (size_t i = 0; i < found.n && known; i++) {
+        known = tsm_tag_index_keys(&w->r->series, &m, tsm_get_be32(found.p + 4 * i), &x.from,
+                                   &x.to);
+        add_range(to, x);
+    }
+    tsm_series_numbers_release(&found);
+    tsm_arena_release(&a);
+    return known;
+}
+
+/* The keys that the delete may take, by the index of series. Without an intact one, all keys. */
+static struct tsm_key_ranges find_candidates(const struct work *w)
+{
+    struct tsm_key_ranges ranges = {0};
+    bool known = w->d->narrow && w->r->indexed;
+    for (uint32_t i = 0; known && i < w->r->series.nmeasurements; i++)
+        known = add_candidates(w, i, &ranges);
+    if (!known) {
+        ranges.n = 0;
+        add_range(&ranges, (struct tsm_key_range){0, (uint32_t)w->r->nkeys});
+    }
+    return ranges;
+}
+
 static int mark_keys(struct work *w, struct tsm_err *err)
 {
     struct tsm_delete *d = w->d;
     struct key k = {.r = w->r};
     struct tsm_key_room room = {0};
     struct tsm_delete_choice choice = {0};
-    size_t next = 0;
+    struct tsm_key_ranges candidates = find_candidates(w);
+    size_t next = 0, range = 0;
     int rc = TSM_OK;
     for (size_t i = 0; i < w->r->nkeys && rc == TSM_OK; i++) {
+        while (range < candidates.n && candidates.items[range].to <= i)
+            range++;
+        /* Other keys only tell whether something remains. */
+        if (w->remains && range == candidates.n)
+            break;
+        if (w->remains && i < candidates.items[range].from)
+            i = candidates.items[range].from;
         struct tsm_str key = tsm_reader_key_in(w->r, i, &room), series, field;
         k.i = i;
         find_old(&k, key, &next);
@@ -285,6 +337,7 @@ static int mark_keys(struct work *w, struct tsm_err *err)
             w->remains = !is_gone(w, &k, marked || (listed && !d->leaves_gaps), choice.times);
     }
     tsm_key_room_release(&room);
+    tsm_free(candidates.items);
     return rc == TSM_OK ? pack_plain(w, err) : rc;
 }
 

@@ -7,6 +7,7 @@
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/inventory/inventory.h"
+#include "store/read/file_series.h"
 #include "base/banned.h"
 
 struct opening {
@@ -14,10 +15,31 @@ struct opening {
     struct tsm_field_types *types;
 };
 
+/* False: the index is damaged, or a field has several types, so that the order of keys counts. */
+static bool learn_from_index(struct tsm_field_types *types, const struct tsm_reader *r)
+{
+    bool known = r->indexed;
+    for (uint32_t i = 0; known && i < r->series.nmeasurements; i++) {
+        struct tsm_arena a = {0};
+        struct tsm_index_measurement m;
+        struct tsm_file_schema s;
+        known = tsm_tag_index_measurement(&r->series, i, &m) &&
+                tsm_file_schema(r, m.name, m.tagged, &a, &s, NULL) == TSM_OK;
+        for (size_t f = 1; known && f < s.nfields; f++)
+            known = !tsm_str_eq(s.fields[f - 1].name, s.fields[f].name);
+        for (size_t f = 0; known && f < s.nfields; f++)
+            tsm_field_types_add(types, m.name, s.fields[f].name, s.fields[f].type);
+        tsm_arena_release(&a);
+    }
+    return known;
+}
+
 static void learn_types(void *ctx, const struct tsm_reader *r)
 {
     struct tsm_field_types *types = ((struct opening *)ctx)->types;
     struct tsm_key_room room = {0};
+    if (learn_from_index(types, r))
+        return;
     for (size_t i = 0; i < r->nkeys; i++) {
         struct tsm_str key = tsm_reader_key_in(r, i, &room), series, field;
         /* A key whose values in the file are all deleted has no type any more. */
