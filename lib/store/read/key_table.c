@@ -2,6 +2,7 @@
 #include <stdatomic.h>
 
 #include "base/alloc.h"
+#include "store/read/series_count.h"
 #include "store/read/series_list.h"
 #include "store/read/shard_cache.h"
 #include "base/banned.h"
@@ -11,6 +12,7 @@ static struct tsm_table_base *new_base(void)
     struct tsm_table_base *b = tsm_calloc(1, sizeof *b);
     b->measurements = tsm_measurements_new(true);
     tsm_account_init(&b->account, NULL, 0);
+    b->counts = tsm_series_counts_new();
     pthread_mutex_init(&b->mutex, NULL);
     return b;
 }
@@ -20,6 +22,7 @@ static void free_base(struct tsm_table_base *b)
     if (atomic_fetch_sub(&b->shares, 1) > 1)
         return;
     tsm_series_list_free(b->keys);
+    tsm_series_counts_free(b->counts);
     tsm_measurements_free(b->measurements);
     pthread_mutex_destroy(&b->mutex);
     tsm_free(b);

@@ -19,6 +19,7 @@ struct tsm_table_base {
     pthread_mutex_t mutex;                 /* for `keys`, also those of the tables */
     struct tsm_series_list *keys;          /* of the newest table that has any */
     struct tsm_account account;            /* counts them */
+    struct tsm_series_counts *counts;      /* series_count.h */
     bool tight;                            /* the cache had no room for the one before */
 };
 
