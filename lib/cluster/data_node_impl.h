@@ -17,6 +17,7 @@
 #include "query/rollup_sweep.h"
 #include "raft/node.h"
 #include "store/disk/snapshot.h"
+#include "store/engine/churn.h"
 
 /* The cause for points of the future (struct tsm_data_node_options, future_limit). */
 #define TSM_BEYOND_FUTURE "points beyond the future limit"
@@ -45,10 +46,12 @@ struct tsm_flush_policy {
     bool proposed;        /* a flush, which is not applied yet */
     uint64_t crowded;     /* as of the last entry */
     int64_t next_warning; /* monotonic */
+    struct tsm_churn churn;
     /* Other threads read these: */
-    bool patient;          /* the option flush_patient */
-    size_t least_memory;   /* the option */
-    atomic_uint intervals; /* for which the points in memory may wait */
+    bool patient;            /* the option flush_patient */
+    size_t least_memory;     /* the option */
+    atomic_uint intervals;   /* for which the points in memory may wait */
+    atomic_llong churned_at; /* of the last entry, if most series have ended; monotonic, or 0 */
 };
 
 /* A snapshot that is being taken. */

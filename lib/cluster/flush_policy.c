@@ -43,6 +43,7 @@ void tsm_node_look_at_size(struct tsm_data_node *n, size_t more)
     fit_log(n, shapes.active.overhead, shapes.frozen.overhead);
     size_t due = worth_a_flush(n, shapes.active.overhead);
     bool full = tsm_engine_fills_up(n->engine);
+    atomic_store(&p->churned_at, tsm_churn_found(&p->churn, n->engine) ? tsm_monotonic() : 0);
     /* Gaps get a while to be filled by a batch that was overtaken: after the flush its points would
      * be late. */
     due += shapes.active.gaps ? due / 4 : 0;
@@ -77,10 +78,22 @@ static bool lacks_room(struct tsm_data_node *n)
     return tsm_node_check_room(n, NULL) != TSM_OK;
 }
 
+/* A bulk load would write many small files, and merge them again. So it gets a minute, or until it
+ * pauses. */
+static bool has_churned(const struct tsm_data_node *n, int64_t dirty, int64_t now)
+{
+    int64_t at = atomic_load(&n->policy.churned_at);
+    return at >= dirty && (now - at > TSM_SEC || now - dirty > 60 * TSM_SEC);
+}
+
 bool tsm_node_flush_is_due(struct tsm_data_node *n, int64_t now)
 {
     int64_t dirty = atomic_load(&n->dirty_since);
-    int64_t intervals = dirty && n->flush_interval > 0 ? (now - dirty) / n->flush_interval : 0;
+    if (!dirty || n->flush_interval <= 0)
+        return false;
+    if (has_churned(n, dirty, now))
+        return true;
+    int64_t intervals = (now - dirty) / n->flush_interval;
     return intervals > 0 && (intervals >= atomic_load(&n->policy.intervals) || lacks_room(n));
 }
 

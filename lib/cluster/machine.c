@@ -108,6 +108,7 @@ void tsm_node_free(struct tsm_data_node *n)
         tsm_buf_release(&n->ahead[i].first);
     }
     tsm_buf_release(&n->unpacked);
+    tsm_churn_release(&n->policy.churn);
     for (unsigned i = 0; i < n->nencoders; i++)
         tsm_entry_encoder_free(n->encoders[i]);
     pthread_mutex_destroy(&n->mutex);

@@ -94,6 +94,31 @@ has_file() {
     done
 }
 
+@test "a gzip answer is the same whether it is packed at once or in pieces" {
+    alone --query-memory 16M
+    seq 40000 | awk '{ printf "m v=%d %d\n", $1 * 7919, $1 }' | curl -sf --data-binary @- "$(url 0)/write?db=x"
+    local rows chunked query
+    # Up to 64 KiB an answer does not stream, and up to 512 KiB it is held back.
+    for rows in 500 5000 40000; do
+        for chunked in false true; do
+            query="$(url 0)/query?db=x&chunked=$chunked&q=SELECT+v+FROM+m+LIMIT+$rows"
+            curl -sf -H 'Accept-Encoding: gzip' "$query" | gzip -d >unpacked
+            curl -sf "$query" | cmp - unpacked
+        done
+    done
+}
+
+@test "series that have ended are flushed early" {
+    alone
+    awk 'BEGIN {
+        for (f = 0; f < 200; f++) fields = fields (f ? "," : " ") "f" f "=1"
+        for (i = 0; i < 1100; i++) print "m,pod=" i fields, i
+    }' | curl -sf --data-binary @- "$(url 0)/write?db=x&precision=s"
+    has_file() { find . -path '*/x/*.tsm' | grep .; }
+    wait_until has_file
+    [ "$(value 'SELECT count(f7) FROM m')" = 1100 ]
+}
+
 @test "rows of many series have their own tags in JSON" {
     alone
     # More series than texts are kept. Some tags are long, need escapes or are missing.

@@ -16,6 +16,7 @@
 #include "format/tag_list.h"
 #include "live_engine.h"
 #include "settings.h"
+#include "store/engine/churn.h"
 #include "store/engine/engine_impl.h"
 #include "store/read/choice.h"
 #include "store/read/scan.h"
@@ -447,13 +448,111 @@ static void a_shard_stays_open_in_a_small_cache(void **state)
     tsm_engine_close(engine);
 }
 
+/* ---- series that come and go ----------------------------------------------------------------- */
+
+struct counted {
+    struct tsm_shard *shards[2];
+    uint64_t in_first, in_both;
+};
+
+static void check_count(const struct counted *c, bool both)
+{
+    uint64_t count;
+    must(tsm_count_series(c->shards, 1 + both, M, 1, &count, &err), &err);
+    assert_int_equal(count, both ? c->in_both : c->in_first);
+}
+
+static void release_counted(struct counted *c)
+{
+    tsm_engine_release_shard(engine, c->shards[0]);
+    tsm_engine_release_shard(engine, c->shards[1]);
+}
+
+static void kept_counts_agree_with_a_table(void **state)
+{
+    enum { MOST = 6000, FIRST = 2500 };
+    (void)state;
+    for (int run = 0; run < (int)setting("RUNS", 2); run++) {
+        struct counted now = {0}, before = {0};
+        uint8_t has[MOST] = {0};
+        seed = first_seed() + (unsigned)run;
+        start(run % 2, 0);
+        for (int step = 0; step < 200; step++) {
+            struct tsm_buf text = {0};
+            int old = below(MOST); /* It may come with several fields at once. */
+            for (int n = !step ? FIRST : below(40) ? below(4) : 500; n > 0; n--) {
+                int pod = below(4) ? below(MOST) : step == 150 ? 0 : old;
+                int shard = step ? below(2) : n < FIRST / 4;
+                tsm_buf_printf(&text, pod ? "m,pod=%d" : "m", pod);
+                tsm_buf_printf(&text, " f%d=1 %lld\n", below(3), time_at(step) + shard * TSM_WEEK);
+                now.in_both += !has[pod];
+                now.in_first += !shard && !(has[pod] & 1);
+                has[pod] |= 1 << shard;
+            }
+            put_text(&text);
+            if (below(25) == 0)
+                flush();
+            for (uint64_t i = 0; i < 2; i++)
+                must(tsm_engine_read_series(engine, TSM_STR("db"), RP, i + 1, NULL, &now.shards[i],
+                                            &err),
+                     &err);
+            check_count(&now, true);
+            check_count(&now, false);
+            if (step && below(5) == 0) /* An earlier reader sees no later series. */
+                check_count(&before, below(2));
+            release_counted(&before);
+            before = now;
+        }
+        release_counted(&before);
+        tsm_engine_close(engine);
+    }
+}
+
+enum { WIDE = 200, ENOUGH = TSM_CHURN_COLUMNS / WIDE };
+
+/* Whether churn is found after these series have reported. */
+static bool churns(struct tsm_churn *c, int from, int to, int minute)
+{
+    struct tsm_buf text = {0}, fields = {0};
+    for (int f = 0; f < WIDE; f++)
+        tsm_buf_printf(&fields, "%cf%d=1", f ? ',' : ' ', f);
+    for (int i = from; i < to; i++)
+        tsm_buf_printf(&text, "m,pod=%d,a=1%s %lld\n", i, tsm_buf_cstr(&fields),
+                       time_at(0) + minute * 60 * TSM_SEC);
+    put_text(&text);
+    tsm_buf_release(&fields);
+    return tsm_churn_found(c, engine);
+}
+
+static void churn_is_found_until_series_return(void **state)
+{
+    struct tsm_churn c = {0};
+    (void)state;
+    start(false, 0);
+    assert_false(churns(&c, 0, ENOUGH * 8 / 10, 0));
+    assert_false(churns(&c, ENOUGH * 8 / 10, ENOUGH * 9 / 10, 9)); /* too few to matter */
+    assert_false(churns(&c, 0, ENOUGH, 10));                       /* All are alive. */
+    assert_false(churns(&c, ENOUGH, ENOUGH * 11 / 10, 11));        /* They may be. */
+    assert_true(churns(&c, ENOUGH, ENOUGH * 12 / 10, 12));
+    assert_false(churns(&c, 0, ENOUGH, 13)); /* They were only late. */
+    assert_true(churns(&c, ENOUGH, ENOUGH * 13 / 10, 20));
+    assert_true(tsm_churn_found(&c, engine));
+    flush();
+    assert_false(churns(&c, 0, ENOUGH * 9 / 10, 60));
+    assert_false(churns(&c, ENOUGH * 9 / 10, ENOUGH, 70));
+    assert_true(c.mistaken);
+    tsm_churn_release(&c);
+    tsm_engine_close(engine);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_temp, remove_temp)
     const struct CMUnitTest tests[] = {
         TEST(the_indexes_agree_with_a_table),         TEST(a_new_series_leaves_the_rest_alone),
         TEST(an_earlier_reader_sees_no_later_series), TEST(dead_series_get_no_numbers),
-        TEST(a_shard_stays_open_in_a_small_cache),
+        TEST(a_shard_stays_open_in_a_small_cache),    TEST(kept_counts_agree_with_a_table),
+        TEST(churn_is_found_until_series_return),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
