@@ -407,6 +407,83 @@ def delete(who, scale):
                                                        for path in paths), goals={"itself": 0})
 
 
+def pods(first, end, second):
+    return "".join(f"metric_{i % 10},node=n{i // 10 % 300},pod=app-{i // 10 * 2654435761 % 2**32:x}"
+                   f" value=1 {second}\n" for i in range(first, end))
+
+
+def churn(who, scale):
+    """All series are replaced each minute, for an hour."""
+    live, count = scaled(50000, scale, 100), "SHOW SERIES CARDINALITY"
+
+    def write(first, end, minute):
+        post(driver, "/write?db=bench&precision=s", pods(first, end, START + 60 * minute))
+
+    def counted(series):
+        answer = []
+        cost = cpu_ms(driver.pid, lambda: answer.append(ask(driver, count)))
+        if b"[[%d]]" % series not in answer[0]:
+            raise AssertionError(f"expected {series}, got {answer[0]}")
+        return cost
+
+    with serving(who) as driver:
+        for first in range(0, 60 * live, live // 5):
+            write(first, first + live // 5, first // live)
+        yield Line("the load, CPU ms", 1000 * exact_cpu_of(driver.pid))
+        time.sleep(2)  # The flush waits for a pause.
+        wait_idle(driver.pid)
+        yield Line("… until the server is idle", 1000 * exact_cpu_of(driver.pid))
+        yield Line("first tag values, CPU ms",
+                   query_cpu(driver, Query("SHOW TAG VALUES WITH KEY = node")),
+                   goals={"itself": 20})
+        yield Line("first cardinality, CPU ms", counted(60 * live))
+        yield Line("… repeated", counted(60 * live), goals={"itself": 5})
+        for more, title in (100, "… after 100 new series"), (200, "… and 100 more"):
+            write(60 * live + more - 100, 60 * live + more, 59)
+            yield Line(title, counted(60 * live + more), goals={"itself": 5})
+        driver.server.kill()
+        began = time.monotonic()
+        driver.server.start()
+        expect(ask(driver, "SELECT count(value) FROM metric_1 WHERE pod = 'app-0'"), 1)
+        yield Line("first answer after a kill, s", time.monotonic() - began, goals={"itself": 0.5})
+
+
+def drop_series(who, scale):
+    history, hosts_left = History("pairs", scaled(1000000, scale, 20), 1, 60, 60), itertools.count()
+
+    def drop():
+        return cpu_ms(driver.pid, driver.server.execute,
+                      f"DROP SERIES FROM m WHERE h = '{next(hosts_left)}'", "bench")
+
+    with serving(who, clone(stored(who, history))) as driver:
+        cost = typical(drop)
+        expect(ask(driver, "SELECT count(v) FROM m"), history.series - next(hosts_left))
+        yield Line(f"one of {history.series:,}, CPU ms", cost, goals={"itself": 5})
+
+
+def beside_daemon(who, scale):
+    """tsm-ingest with and without a daemon, and then an answer of about 5 MB."""
+    path = text_of(*History("pairs", 200, scaled(10000, scale), 60, 60).command())
+
+    def load(directory):
+        before = sum(os.times()[2:4])
+        run([*tool(who, "ingest", directory, "-b", "bench"), path])
+        return 1000 * (sum(os.times()[2:4]) - before)
+
+    def fetch(headers):
+        driver.server.request("GET", driver.path_of(Query("SELECT * FROM m LIMIT 120000")), None,
+                              headers)
+
+    yield Line("tsm-ingest alone, CPU ms", load(fresh("alone")))
+    with serving(who) as driver:
+        own = []
+        daemon = cpu_ms(driver.pid, lambda: own.append(load(driver.server.directory)))
+        yield Line("tsm-ingest and the daemon, CPU ms", own[0] + daemon,
+                   ask(driver, "SELECT count(v), max(w) FROM m"))
+        for title, headers in ("plain", {}), ("gzip", {"Accept-Encoding": "gzip"}):
+            yield Line(f"a {title} answer, CPU ms", typical(cpu_ms, driver.pid, fetch, headers))
+
+
 FOLDS = {
     "date_part": Query("SELECT mean(v) FROM m GROUP BY date_part('hour', time)",
                        "SELECT avg(v), hour(time) AS h FROM m GROUP BY hour(time) ORDER BY 2"),
@@ -486,6 +563,9 @@ ROWS = {  # name: function, peer
     "written": (written, "--memory 2G"),
     "remote-write": (remote_write, None),
     "delete": (delete, "influxd"),
+    "churn": (churn, None),
+    "drop-series": (drop_series, None),
+    "beside-daemon": (beside_daemon, None),
     "folds": (folds, "duckdb"),
     "tsbs": (tsbs, "duckdb"),
     "percentile": (percentile, None),
