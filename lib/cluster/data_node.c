@@ -301,7 +301,7 @@ static void *apply_main(void *arg)
         tsm_node_apply(n, &c);
         if (atomic_load(&n->last_change) == c.index)
             tsm_raft_report_applied(n->raft);
-        tsm_node_look_at_size(n, c.len);
+        tsm_node_look_at_size(n, e.work);
         if (c.last || c.index % STATS_ENTRIES == 0)
             renew_stats(n);
     }

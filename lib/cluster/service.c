@@ -185,7 +185,8 @@ static bool propose_part(struct tsm_write *w, struct tsm_entry_encoder *e, size_
                                   .map = w->map,
                                   .db = w->db,
                                   .rp = w->rp,
-                                  .limited = w->limited};
+                                  .limited = w->limited,
+                                  .packs = atomic_load(&w->node->level) >= TSM_LEVEL_PACKED};
     own->proposal.bytes = tsm_entry_batch(e, &head, w->points, from, to, &own->proposal.len);
     atomic_fetch_add(&w->left, 1);
     size_t len = own->proposal.len;

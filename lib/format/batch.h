@@ -18,6 +18,9 @@
  *   or name, a series key and a name that together make a TSM key too long, a time out of range, a
  *   float that is not finite.
  * - Nothing is compressed here: whoever stores the bytes compresses them.
+ *
+ * Packed points hold the same in far fewer bytes, compressed. The raft log has them, and
+ * docs/format/raft-log.md describes them.
  */
 #ifndef TSM_FORMAT_BATCH_H
 #define TSM_FORMAT_BATCH_H
@@ -38,5 +41,24 @@ void tsm_batch_encode(struct tsm_batch_encoder *e, const struct tsm_points *poin
  * then hold some of the points. A time may be TSM_TIME_OPEN when the caller has set
  * out->open_unit. */
 int tsm_batch_decode(const uint8_t *p, size_t len, struct tsm_points *out, struct tsm_err *err);
+
+enum { TSM_BATCH_MOST = 1 << 30 }; /* bytes of points before compression */
+
+/* Appends the points [from, to), packed. Their keys have 1 to TSM_KEY_MAX bytes. False: they exceed
+ * TSM_BATCH_MOST, and nothing is appended. */
+bool tsm_batch_pack(struct tsm_batch_encoder *e, const struct tsm_points *points, size_t from,
+                    size_t to, struct tsm_buf *out);
+
+struct tsm_batch_size {
+    size_t points, values;
+    size_t bytes; /* of the room for unpacking */
+};
+
+/* Reads only the sizes of packed points. Any bytes may be given. False: they are damaged. */
+bool tsm_batch_measure(struct tsm_str packed, struct tsm_batch_size *size);
+/* As tsm_batch_decode(). The points borrow from `room`, which has the measured bytes. TSM_EIO: zstd
+ * has no memory. */
+int tsm_batch_unpack(struct tsm_str packed, uint8_t *room, struct tsm_points *out,
+                     struct tsm_err *err);
 
 #endif

@@ -19,6 +19,7 @@ enum {
     /* Continuous queries may use CASE, lag(), corr(), GROUP BY an expression and others. */
     TSM_LEVEL_SQL = 7,
     TSM_LEVEL_WHOLE_SELECT = 7, /* A node runs a whole SELECT for a proxy or another node. */
+    TSM_LEVEL_PACKED = 7,       /* A write in the raft log has packed points. */
 };
 
 /* An entry must have the effect that it had when it was logged. Tools, which apply changes without

@@ -9,8 +9,8 @@
 #include "base/banned.h"
 
 enum {
-    SLOT_BYTES = 128 << 10, /* of entries, unless one alone has more */
-    WORTH_BYTES = 4 << 10,  /* a smaller run does not pay for waking a thread */
+    SLOT_BYTES = 64 << 10, /* of entries, unless one alone has more */
+    WORTH_BYTES = 4 << 10, /* a smaller run does not pay for waking a thread */
 };
 
 /* Releases the mutex while it works. */

@@ -68,6 +68,31 @@ static void a_batch_comes_back(void **state)
     tsm_buf_release(&unpacked);
 }
 
+/* Else the log would hold more points between two flushes than a start can replay in time. */
+static void packed_points_count_for_more_than_their_bytes(void **state)
+{
+    (void)state;
+    enum { POINTS = 1000 };
+    struct tsm_entry_encoder *e = tsm_entry_encoder_new();
+    struct tsm_points points = {0}, back = {0};
+    for (int i = 0; i < POINTS; i++)
+        parse("m,t=a f=1 10\n", &points);
+    for (int packs = 0; packs < 2; packs++) {
+        struct tsm_raft_entry entry, head = {.now = NOW, .db = TSM_STR("db"), .packs = packs};
+        size_t len;
+        uint8_t *p = tsm_entry_batch(e, &head, &points, 0, POINTS, &len);
+        assert_int_equal(tsm_entry_decode(p, len, &entry, NULL), TSM_OK);
+        assert_int_equal(entry.packs, packs);
+        assert_true(len < POINTS && (packs ? entry.work > 4 * POINTS : entry.work == len));
+        assert_int_equal(tsm_entry_points(&entry, NULL, &back, NULL), TSM_OK);
+        assert_int_equal(back.n, (packs + 1) * POINTS);
+        tsm_free(p);
+    }
+    tsm_points_release(&points);
+    tsm_points_release(&back);
+    tsm_entry_encoder_free(e);
+}
+
 /* Logs of version 0.1 have them. */
 static void a_batch_without_a_time_is_read(void **state)
 {
@@ -358,6 +383,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_batch_comes_back),
+        cmocka_unit_test(packed_points_count_for_more_than_their_bytes),
         cmocka_unit_test(a_batch_without_a_time_is_read),
         cmocka_unit_test(a_change_comes_back),
         cmocka_unit_test(the_leader_puts_its_time_into_entries),

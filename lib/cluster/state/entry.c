@@ -21,7 +21,9 @@ enum {
     ID = 2 * TSM_VARINT_MAX + 8, /* at most */
     LZ4_RATIO = 255,             /* a block holds at most so many times its size */
     LZ4_SPEED = 8,               /* its acceleration: a little larger, and much faster */
-    UNPACKED_MAX = 1 << 30,
+    /* Packed points count for about as many bytes as LZ4 would leave of them: */
+    ITEM_WORK = 3,    /* for each point and each value, */
+    BYTES_SHARE = 16, /* and this part of their unpacked size */
 };
 
 struct tsm_entry_encoder {
@@ -93,13 +95,15 @@ static uint8_t *put_map(uint8_t *to, const struct tsm_map_version *map)
 uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, const struct tsm_raft_entry *head,
                          const struct tsm_points *points, size_t from, size_t to, size_t *len)
 {
-    size_t n = to - from;
-    TSM_GROW(e->which, n, e->capwhich);
-    for (size_t i = 0; i < n; i++)
-        e->which[i] = (uint32_t)(from + i);
     tsm_buf_reset(&e->points);
-    tsm_batch_encode(e->batch, points, e->which, n, &e->points);
-    int bound = LZ4_compressBound((int)e->points.len);
+    bool packs = head->packs && tsm_batch_pack(e->batch, points, from, to, &e->points);
+    if (!packs) {
+        TSM_GROW(e->which, to - from, e->capwhich);
+        for (size_t i = from; i < to; i++)
+            e->which[i - from] = (uint32_t)i;
+        tsm_batch_encode(e->batch, points, e->which, to - from, &e->points);
+    }
+    int bound = packs ? (int)e->points.len : LZ4_compressBound((int)e->points.len);
     uint8_t *p = tsm_alloc(HEAD + TIME + ID + 8 * TSM_VARINT_MAX + head->db.n + head->rp.n +
                            (size_t)bound + TSM_ENTRY_ALIGN);
     tsm_put_be64(p + HEAD, (uint64_t)head->now);
@@ -107,9 +111,12 @@ uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, const struct tsm_raft_entr
     at = put_map(put_id(at, &head->id), &head->map);
     at += tsm_put_uvarint(at, (uint64_t)points->open_unit);
     at = put_text(put_text(at, head->db), head->rp);
-    at += tsm_put_uvarint(at, e->points.len);
-    at += LZ4_compress_fast_extState(e->lz4, (const char *)e->points.data, (char *)at,
-                                     (int)e->points.len, bound, LZ4_SPEED);
+    at += tsm_put_uvarint(at, packs ? 0 : e->points.len);
+    if (packs)
+        at = mempcpy(at, e->points.data, e->points.len);
+    else
+        at += LZ4_compress_fast_extState(e->lz4, (const char *)e->points.data, (char *)at,
+                                         (int)e->points.len, bound, LZ4_SPEED);
     p = finish(p, STAMPED, TSM_ENTRY_BATCH, (size_t)(at - p) - HEAD, len);
     p[2] = (uint8_t)head->limited;
     p[3] = head->id.watched ? TSM_GUARD_WATCHED : TSM_GUARD_NONE;
@@ -274,10 +281,18 @@ static int decode_batch(const uint8_t *p, const uint8_t *end, uint8_t version,
     if (!tsm_unpack_number(&in, UINT64_MAX, &size))
         return corrupt(err, "a bad size");
     size_t packed = (size_t)(end - in.p);
-    if (size > UNPACKED_MAX || packed > UNPACKED_MAX || size > (uint64_t)packed * LZ4_RATIO)
+    if (size > TSM_BATCH_MOST || packed > TSM_BATCH_MOST || size > (uint64_t)packed * LZ4_RATIO)
         return corrupt(err, "a size that cannot be");
-    entry->size = size;
+    struct tsm_batch_size measured = {.bytes = size};
     entry->packed = tsm_str((const char *)in.p, packed);
+    entry->packs = size == 0 && version == STAMPED;
+    if (entry->packs && !tsm_batch_measure(entry->packed, &measured))
+        return corrupt(err, "a size that cannot be");
+    size_t work = entry->packs ? ITEM_WORK * (measured.points + measured.values) +
+                                     measured.bytes / BYTES_SHARE
+                               : 0;
+    entry->size = measured.bytes;
+    entry->work = work > entry->work ? work : entry->work;
     return TSM_OK;
 }
 
@@ -301,7 +316,7 @@ static int decode_change(const uint8_t *p, const uint8_t *end, uint8_t version,
 int tsm_entry_decode(const uint8_t *p, size_t len, struct tsm_raft_entry *entry,
                      struct tsm_err *err)
 {
-    *entry = (struct tsm_raft_entry){0};
+    *entry = (struct tsm_raft_entry){.work = len};
     if (len < HEAD)
         return corrupt(err, "cut");
     if (p[0] < TIMELESS || p[0] > STAMPED)
@@ -349,13 +364,14 @@ int tsm_entry_points(const struct tsm_raft_entry *entry, struct tsm_buf *unpacke
         tsm_buf_reset(unpacked);
     void *p = unpacked ? tsm_buf_room(unpacked, entry->size + 1)
                        : tsm_arena_alloc(&out->arena, entry->size + 1);
-    int n = LZ4_decompress_safe(entry->packed.p, p, (int)entry->packed.n, (int)entry->size);
-    if (n < 0 || (size_t)n != entry->size)
+    if (!entry->packs && LZ4_decompress_safe(entry->packed.p, p, (int)entry->packed.n,
+                                             (int)entry->size) != (int)entry->size)
         return corrupt(err, "points that are not LZ4");
     if (unpacked)
         unpacked->len = entry->size;
     out->open_unit = entry->unit;
-    int rc = tsm_batch_decode(p, entry->size, out, err);
+    int rc = entry->packs ? tsm_batch_unpack(entry->packed, p, out, err)
+                          : tsm_batch_decode(p, entry->size, out, err);
     return rc == TSM_OK ? rc : tsm_err_wrap(err, rc, "entry of the log");
 }
 

@@ -16,7 +16,8 @@
  *             uvarint unit of the points without a time, 0: there are none; only in version 3
  *             uvarint future limit, uvarint past limit; only with TSM_LIMITS_GIVEN
  *             uvarint length, database; uvarint length, retention policy (empty: the default)
- *             uvarint bytes of the points; the points (format/batch.h) as an LZ4 block
+ *             uvarint bytes of the points; the points (format/batch.h) as an LZ4 block; or from
+ *             level 7 on: 0, and packed points
  *   change    8 bytes, big-endian: the time of now(); only in version 3
  *             id; only in version 3
  *             query/change/change.h
@@ -77,6 +78,8 @@ struct tsm_raft_entry {
     struct tsm_str db, rp;
     struct tsm_str packed; /* the points */
     size_t size;           /* of the points, unpacked */
+    bool packs;            /* by tsm_batch_pack(), not by LZ4 */
+    size_t work;           /* the bytes that it counts for until a flush; at least its own */
     struct tsm_change change;
     struct tsm_write_id id;     /* of a batch or a change */
     struct tsm_map_version map; /* of a batch */
@@ -94,7 +97,7 @@ struct tsm_entry_encoder *tsm_entry_encoder_new(void);
 void tsm_entry_encoder_free(struct tsm_entry_encoder *e);
 
 /* The points [from, to) as an entry, at bytes of tsm_alloc(). head has the rest: now, id, map, db,
- * rp, limited. */
+ * rp, limited, packs. */
 uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, const struct tsm_raft_entry *head,
                          const struct tsm_points *points, size_t from, size_t to, size_t *len);
 uint8_t *tsm_entry_change(const struct tsm_change *c, size_t *len);
