@@ -87,31 +87,6 @@ static size_t scan_to(struct tsm_str s, size_t i, char stop)
     return i;
 }
 
-const char *tsm_line_key_fault(struct tsm_str key)
-{
-    const char *s = key.p;
-    size_t n = key.n, i = 0;
-    if (n == 0 || s[0] == ',')
-        return "missing measurement";
-    for (i = 1; i < n && !(s[i] == ',' && s[i - 1] != '\\'); i++) {
-    }
-    while (i < n) { /* at a comma */
-        i++;
-        if (i >= n || s[i] == ',' || s[i] == '=')
-            return "missing tag key";
-        for (i++; i < n && !(s[i] == '=' && s[i - 1] != '\\'); i++)
-            if (s[i] == ',' && s[i - 1] != '\\')
-                return "missing tag value";
-        i++;
-        if (i >= n || s[i] == ',')
-            return "missing tag value";
-        for (i++; i < n && !(s[i] == ',' && s[i - 1] != '\\'); i++)
-            if (s[i] == '=' && s[i - 1] != '\\')
-                return "invalid tag format";
-    }
-    return NULL;
-}
-
 /* ---- the pass that checks the fields ---- */
 
 static bool is_numeric(char c)

@@ -9,7 +9,10 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "format/line_exact.h"
+#include "format/scan_bytes.h"
 #include "base/banned.h"
+
+enum { FEW = 32 }; /* tags */
 
 /* A tag as written. */
 struct raw_tag {
@@ -17,18 +20,69 @@ struct raw_tag {
     struct tsm_str text; /* name=value */
 };
 
-static int compare_tags(const void *a, const void *b)
+/* Most names differ in their first byte. None is empty. */
+static inline int compare_tags(const void *a, const void *b)
 {
-    return tsm_str_cmp(((const struct raw_tag *)a)->name, ((const struct raw_tag *)b)->name);
+    struct tsm_str x = ((const struct raw_tag *)a)->name, y = ((const struct raw_tag *)b)->name;
+    return *x.p != *y.p ? (uint8_t)*x.p - (uint8_t)*y.p : tsm_str_cmp(x, y);
 }
 
-/* The first stop byte after p that has no backslash before it, or end. */
-static const char *find_unescaped(const char *p, const char *end, char stop)
+/* The first comma, or `other` byte, after p that has no backslash before it; or end. */
+static inline const char *find_unescaped(const char *p, const char *end, char other)
 {
-    for (p++; p < end; p++)
-        if (*p == stop && p[-1] != '\\')
-            break;
-    return p < end ? p : end;
+    do
+        p = tsm_find_any(p + 1, end, ',', other, other, other, other);
+    while (p < end && p[-1] == '\\');
+    return p;
+}
+
+/* Reads the tag behind the comma at *at, and moves that to its end. Returns its fault, or NULL. */
+static inline const char *read_tag(const char **at, const char *end, struct raw_tag *t)
+{
+    const char *p = *at + 1;
+    if (p == end || *p == ',' || *p == '=')
+        return "missing tag key";
+    const char *equals = find_unescaped(p, end, '=');
+    if (end - equals < 2 || *equals == ',' || equals[1] == ',')
+        return "missing tag value";
+    *at = find_unescaped(equals + 1, end, '=');
+    *t = (struct raw_tag){tsm_str(p, (size_t)(equals - p)), tsm_str(p, (size_t)(*at - p))};
+    return *at < end && **at == '=' ? "invalid tag format" : NULL;
+}
+
+/* Sets *at to the end of the measurement. Returns its fault, or NULL. */
+static const char *read_measurement(struct tsm_str key, const char **at)
+{
+    if (key.n == 0 || *key.p == ',')
+        return "missing measurement";
+    *at = find_unescaped(key.p, key.p + key.n, ',');
+    return NULL;
+}
+
+const char *tsm_line_key_fault(struct tsm_str key)
+{
+    const char *p, *fault = read_measurement(key, &p);
+    for (struct raw_tag t; !fault && p < key.p + key.n;)
+        fault = read_tag(&p, key.p + key.n, &t);
+    return fault;
+}
+
+/* Returns false if a name is there twice. For a few tags, calls of qsort() would cost the most. */
+static bool sort_tags(struct raw_tag *tags, size_t n)
+{
+    if (n > FEW)
+        tsm_sort(tags, n, sizeof *tags, compare_tags);
+    for (size_t i = 1; i < n; i++) {
+        struct raw_tag t = tags[i];
+        size_t k = i;
+        int order = 1;
+        for (; k && (order = compare_tags(&tags[k - 1], &t)) > 0; k--)
+            tags[k] = tags[k - 1];
+        tags[k] = t;
+        if (order == 0)
+            return false;
+    }
+    return true;
 }
 
 static void add_measurement(struct tsm_buf *out, const char *p, const char *end)
@@ -57,25 +111,25 @@ struct tsm_str tsm_line_measurement(struct tsm_str raw_key, struct tsm_arena *a)
 static void add_tag(struct tsm_buf *out, const struct raw_tag *t)
 {
     tsm_buf_byte(out, ',');
-    tsm_buf_str(out, t->name);
     const char *value = t->name.p + t->name.n + 1;
-    tsm_buf_puts(out, *value == '=' ? "=\\" : "=");
+    if (*value != '=') {
+        tsm_buf_str(out, t->text);
+        return;
+    }
+    tsm_buf_str(out, t->name);
+    tsm_buf_puts(out, "=\\");
     tsm_buf_add(out, value, t->text.n - t->name.n - 1);
 }
 
 int tsm_line_key(struct tsm_str raw_key, struct tsm_buf *out, struct tsm_err *err)
 {
-    const char *end = raw_key.p + raw_key.n;
-    const char *fault = tsm_line_key_fault(raw_key);
+    const char *measurement_end, *fault = read_measurement(raw_key, &measurement_end);
     if (fault)
         return tsm_err_set(err, TSM_EPARSE, "%s", fault);
 
-    struct raw_tag few[32], *tags = few, *many = NULL;
-    size_t n = 0, cap = sizeof few / sizeof *few;
-    bool sorted = true, twice = false;
-    const char *measurement_end = find_unescaped(raw_key.p, end, ',');
-    for (const char *p = measurement_end; p < end;) {
-        p++;
+    struct raw_tag few[FEW], *tags = few, *many = NULL;
+    size_t n = 0, cap = FEW;
+    for (const char *p = measurement_end, *end = raw_key.p + raw_key.n; p < end && !fault;) {
         if (n == cap) {
             many = tsm_realloc_array(many, cap * 2, sizeof *many);
             if (tags == few)
@@ -83,26 +137,11 @@ int tsm_line_key(struct tsm_str raw_key, struct tsm_buf *out, struct tsm_err *er
             tags = many;
             cap *= 2;
         }
-        struct raw_tag *t = &tags[n++];
-        const char *equals = find_unescaped(p, end, '=');
-        const char *tag_end = find_unescaped(equals + 1, end, ',');
-        t->name = tsm_str(p, (size_t)(equals - p));
-        t->text = tsm_str(p, (size_t)(tag_end - p));
-        if (n > 1) {
-            int c = compare_tags(t - 1, t);
-            sorted &= c < 0;
-            twice |= c == 0;
-        }
-        p = tag_end;
-    }
-    if (!sorted && !twice) {
-        tsm_sort(tags, n, sizeof *tags, compare_tags);
-        for (size_t i = 1; i < n; i++)
-            twice |= compare_tags(&tags[i - 1], &tags[i]) == 0;
+        fault = read_tag(&p, end, &tags[n++]);
     }
     int rc = TSM_OK;
-    if (twice) {
-        rc = tsm_err_set(err, TSM_EPARSE, "duplicate tags");
+    if (fault || !sort_tags(tags, n)) {
+        rc = tsm_err_set(err, TSM_EPARSE, "%s", fault ? fault : "duplicate tags");
     } else if (raw_key.n > TSM_KEY_MAX) {
         rc = tsm_err_set(err, TSM_EPARSE, "max key length exceeded: %zu > %d", raw_key.n,
                          TSM_KEY_MAX);
