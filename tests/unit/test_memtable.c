@@ -637,6 +637,29 @@ static void test_type_conflicts(void **state)
     close_table(&t);
 }
 
+/* A new series takes the columns of the one before only if nothing that decides them differs. */
+static void test_new_series_in_a_row(void **state)
+{
+    (void)state;
+    struct table t;
+    open_table(&t);
+    write_lines(&t, "n f=1i 1\n");
+    write_lines(&t, "m f=1i 1001\n");
+    write_lines(&t, "m,a=1 f=1,g=1 1\nm,a=2 f=2,g=2 1\nm,a=2 f=3,g=3 2\nm,a=3 f=4 1\n"
+                    "m,a=4 f=1,g=1 1\nn,a=1 f=1,g=1 1\n"    /* another measurement */
+                    "m,a=5 f=1,g=1 1\nm,a=6 f=1,g=1 1001\n" /* another shard */
+                    "m,a=7 f=1,g=1 1\nm,a=8 f=1,g=true 1\n" /* another type */
+                    "m,a=9 f=1,g=1 1\nm,a=3 f=5,g=5 2\n");  /* not new */
+    assert_int_equal(t.rejected.n, 3);
+    assert_int_equal(count_values(&t, "m,a=2", 0, "g"), 2);
+    assert_int_equal(count_values(&t, "m,a=3", 0, "f"), 2);
+    assert_int_equal(count_values(&t, "m,a=3", 0, "g"), 1);
+    assert_int_equal(count_values(&t, "n,a=1", 0, "g"), -1);
+    assert_int_equal(count_values(&t, "m,a=6", 1, "g"), -1);
+    assert_int_equal(count_values(&t, "m,a=8", 0, "f"), -1);
+    close_table(&t);
+}
+
 static void test_names_that_influxdb_refuses(void **state)
 {
     (void)state;
@@ -780,6 +803,7 @@ int main(void)
         cmocka_unit_test(test_memory_of_wide_series),
         cmocka_unit_test(test_fields_in_any_order),
         cmocka_unit_test(test_type_conflicts),
+        cmocka_unit_test(test_new_series_in_a_row),
         cmocka_unit_test(test_names_that_influxdb_refuses),
         cmocka_unit_test(test_repeated_field),
         cmocka_unit_test(test_repeated_field_of_a_wide_point),

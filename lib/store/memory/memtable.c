@@ -3,7 +3,7 @@
  *
  * When points come in order of time, every point belongs to another series. Looking up one point
  * at a time would wait for five or six cache lines, one after the other. So points are looked up
- * in groups: each step is done for the whole group, and prefetches what the next step needs.
+ * in groups, and each step prefetches what the next one needs (memtable_prefetch.h).
  *
  * Invariant: every series is in the table under its canonical key, and also under each other
  * spelling that was seen, unless that may be the key of another series.
@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/map.h"
 #include "format/reason.h"
+#include "store/memory/memtable_prefetch.h"
 #include "base/banned.h"
 
 enum {
@@ -303,7 +304,7 @@ static void note_made(struct tsm_memtable *m, const struct tsm_mem_series *s,
 }
 
 static uint32_t add_column(struct tsm_memtable *m, struct tsm_mem_series *s,
-                           const struct tsm_memtable_shard *shard, struct tsm_field_def *def)
+                           const struct tsm_memtable_shard *shard, const struct tsm_field_def *def)
 {
     struct tsm_slice *sl = &s->slice;
     TSM_ASSERT(sl->shard == shard->index);
@@ -550,6 +551,9 @@ struct model {
     const struct tsm_field *fields;
     const struct tsm_slice *slice;
     uint32_t n;
+    /* If the point has made all these columns, its shard and series key. */
+    const struct tsm_memtable_shard *founded;
+    struct tsm_str key;
 };
 
 static struct model model_of(const struct tsm_memtable *m, const struct tsm_slice *sl,
@@ -558,12 +562,14 @@ static struct model model_of(const struct tsm_memtable *m, const struct tsm_slic
     for (uint32_t i = 0; i < n; i++)
         if (m->resolved[i] != i)
             return (struct model){0};
-    return (struct model){fields, sl, n};
+    return (struct model){.fields = fields, .slice = sl, .n = n};
 }
 
 /* The parsers give a name the same address as in the point before. So no text is compared. */
-static bool is_like(const struct model *to, const struct tsm_slice *sl,
-                    const struct tsm_field *fields, uint32_t n)
+static inline __attribute__((always_inline)) bool is_like(const struct model *to,
+                                                          const struct tsm_slice *sl,
+                                                          const struct tsm_field *fields,
+                                                          uint32_t n)
 {
     if (n != to->n || !to->slice || n > sl->ncolumns)
         return false;
@@ -577,6 +583,28 @@ static bool is_like(const struct model *to, const struct tsm_slice *sl,
     return true;
 }
 
+/* Gives a new series the columns that the model has just made, if its point is like the model's.
+ * That saves looking up the type of each field. */
+static bool copy_columns(struct tsm_memtable *m, struct tsm_mem_series *s,
+                         const struct tsm_memtable_shard *shard, const struct model *model,
+                         const struct tsm_field *fields, uint32_t n)
+{
+    if (model->founded != shard || s->slice.columns || s->all)
+        return false;
+    struct tsm_str key = tsm_mem_series_key(s);
+    bool like = is_like(model, model->slice, fields, n) &&
+                tsm_str_eq(tsm_series_measurement(key), tsm_series_measurement(model->key));
+    for (uint32_t i = 0; like && i < n; i++)
+        like = key.n + TSM_FIELD_SEPARATOR.n + fields[i].name.n <= TSM_KEY_MAX;
+    if (!like)
+        return false;
+    tsm_memtable_open_slice(m, s, shard->index);
+    reserve_columns(m, &s->slice, n);
+    for (uint32_t i = 0; i < n; i++)
+        add_column(m, s, shard, model->slice->columns[i].field);
+    return true;
+}
+
 static void reject_point(const struct tsm_point *p, const char *cause, bool parse,
                          tsm_reject_fn *reject, void *ctx)
 {
@@ -587,56 +615,6 @@ static void reject_point(const struct tsm_point *p, const char *cause, bool pars
         tsm_buf_puts(&message, cause);
     reject(ctx, p->line, p->text, tsm_buf_cstr(&message));
     tsm_buf_release(&message);
-}
-
-/* GCC takes a function that only prefetches for one without effect, and drops its calls. */
-#define PREFETCH static inline __attribute__((always_inline))
-
-PREFETCH void prefetch_bytes(const void *p, size_t n)
-{
-    enum { LINE = 64, MOST = 24 * LINE };
-    for (size_t at = 0; at < n && at < MOST; at += LINE)
-        __builtin_prefetch((const char *)p + at);
-}
-
-PREFETCH void prefetch_keys(const struct tsm_memtable *m, const struct tsm_point *points, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        tsm_series_index_prefetch(&m->index, points[i].hash);
-    for (size_t i = 0; i < n; i++) {
-        __builtin_prefetch(tsm_series_index_guess(&m->index, points[i].hash));
-        prefetch_bytes(points[i].raw_key.p, points[i].raw_key.n);
-    }
-    for (size_t i = 0; i < n; i++) {
-        const struct tsm_mem_series *guess = (struct tsm_mem_series *)tsm_series_index_guess(
-            &m->index, points[i].hash);
-        if (!guess)
-            continue;
-        prefetch_bytes(guess->raw.p, guess->raw.n);
-        __builtin_prefetch(guess->same);
-    }
-}
-
-PREFETCH void prefetch_columns(const struct tsm_memtable *m, const struct tsm_mem_series *s)
-{
-    struct tsm_stage *stage = tsm_memtable_stage(m, s);
-    if (stage)
-        __builtin_prefetch(stage, 1);
-    for (uint32_t k = 0; !stage && k < s->slice.ncolumns && k < WIDE; k++)
-        __builtin_prefetch(&s->slice.columns[k]);
-}
-
-PREFETCH void prefetch_tails(const struct tsm_memtable *m, const struct tsm_mem_series *s)
-{
-    struct tsm_stage *stage = tsm_memtable_stage(m, s);
-    if (stage)
-        prefetch_bytes(tsm_stage_next(stage), (stage->form->n + 8) * sizeof *stage->cells);
-    if (stage && stage->n == TSM_STAGE_ROWS - 1) {
-        prefetch_bytes(s->slice.columns, stage->form->n * sizeof *s->slice.columns);
-        prefetch_bytes(stage, (size_t)((char *)tsm_stage_next(stage) - (char *)stage));
-    }
-    for (uint32_t k = 0; !stage && k < s->slice.ncolumns && k < WIDE; k++)
-        tsm_column_prefetch(&s->slice.columns[k]);
 }
 
 /* The last point that was staged. */
@@ -669,7 +647,7 @@ static bool write_point(struct tsm_memtable *m, struct tsm_mem_series *s,
                         struct tsm_memtable_counts *counts, struct tsm_buf *cause)
 {
     const struct tsm_stage *stage = tsm_memtable_stage(m, s);
-    if (s->slice.shard != shard->index)
+    if (!copy_columns(m, s, shard, model, fields, p->nfields) && s->slice.shard != shard->index)
         *model = (struct model){0};
     if (stage || s->slice.shard != shard->index)
         tsm_memtable_open_slice(m, s, shard->index);
@@ -679,9 +657,14 @@ static bool write_point(struct tsm_memtable *m, struct tsm_mem_series *s,
         *model = (struct model){0};
         return false;
     }
+    bool founds = s->slice.ncolumns == 0;
     add_point(m, s, shard, p, fields, counts);
     if (!like)
         *model = model_of(m, &s->slice, fields, p->nfields);
+    if (founds && model->slice) {
+        model->founded = shard;
+        model->key = tsm_mem_series_key(s);
+    }
     if (p->nfields >= TSM_STAGE_LEAST && model->slice && p->nfields == s->slice.ncolumns &&
         (!stage || stage->shard != shard->index))
         s->raw.note = tsm_stage_begin(&m->stages, &m->memory.slab, s->raw.note, s->slice.columns,
@@ -711,20 +694,14 @@ uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *bat
                 reject_point(p, err.msg, err.code == TSM_EPARSE, reject, ctx);
         }
         series[i] = s ? s->same : NULL;
-        if (s)
-            prefetch_columns(m, s->same);
     }
-    for (size_t i = 0; i < n; i++)
-        if (series[i])
-            prefetch_tails(m, series[i]);
-    for (size_t i = 0; i < n; i++)
-        for (uint32_t k = 0;
-             series[i] && !series[i]->raw.note && k < series[i]->slice.ncolumns && k < WIDE; k++)
-            tsm_column_prefetch_slot(&series[i]->slice.columns[k]);
+    for (size_t i = 0; i < PREFETCH_LEAD; i++)
+        prefetch_series(m, series, n, i);
     for (size_t i = 0; i < n; i++) {
         const struct tsm_point *p = &points[i];
         const struct tsm_field *fields = &batch->fields[p->first_field];
         struct tsm_buf cause = {0};
+        prefetch_series(m, series, n, i + PREFETCH_LEAD);
         if (i + AHEAD < n)
             prefetch_bytes(&batch->fields[p[AHEAD].first_field], p[AHEAD].nfields * sizeof *fields);
         if (!series[i])

@@ -2,6 +2,7 @@
 #include "store/memory/series_index.h"
 
 #include "base/alloc.h"
+#include "base/huge.h"
 #include "base/banned.h"
 
 enum { FIRST_SLOTS = 1 << 10 };
@@ -31,7 +32,8 @@ void tsm_series_index_insert(struct tsm_series_index *x, struct tsm_series_name 
     if (x->used * 4 >= (x->mask + 1) * 3) {
         struct tsm_series_slot *old = x->slots;
         size_t n = x->mask + 1;
-        x->slots = tsm_calloc(n * 2, sizeof *x->slots);
+        x->slots = tsm_alloc_huge(n * 2, sizeof *x->slots);
+        memset(x->slots, 0, n * 2 * sizeof *x->slots);
         x->mask = n * 2 - 1;
         for (size_t i = 0; i < n; i++)
             if (old[i].entry)

@@ -60,7 +60,10 @@ static inline struct tsm_series_name *tsm_series_index_find(const struct tsm_ser
 static inline struct tsm_series_name *tsm_series_index_guess(const struct tsm_series_index *x,
                                                              uint64_t hash)
 {
-    return x->slots[hash & x->mask].entry;
+    size_t i = hash & x->mask;
+    while (x->slots[i].entry && x->slots[i].hash != hash)
+        i = (i + 1) & x->mask;
+    return x->slots[i].entry;
 }
 
 static inline void tsm_series_index_prefetch(const struct tsm_series_index *x, uint64_t hash)
