@@ -113,11 +113,22 @@ static void publish(struct tsm_raft_node *n)
     n->leads = n->status.leads = st.leads;
     if (st.committed > n->committed) {
         n->committed = st.committed;
-        pthread_cond_signal(&n->entries);
+        n->wakes_applier = true;
     }
     tsm_raft_offer_publish(n);
     if (n->retiring && !n->leads)
         pthread_cond_broadcast(&n->changed);
+}
+
+/* Unlocks after publish(). If the applier were woken before, it would fall asleep again at the
+ * mutex. */
+static void unlock_published(struct tsm_raft_node *n)
+{
+    bool wakes = n->wakes_applier;
+    n->wakes_applier = false;
+    pthread_mutex_unlock(&n->mutex);
+    if (wakes)
+        pthread_cond_signal(&n->entries);
 }
 
 /* Whether there are entries that a checkpoint would take the place of. */
@@ -207,7 +218,7 @@ static void propose_batch(struct tsm_raft_node *n, size_t count)
         tsm_raft_pending_lead(&n->pending, &st);
     if (writes && n->peers)
         copy_batch(n, count);
-    pthread_mutex_unlock(&n->mutex);
+    unlock_published(n);
     if (writes)
         write_batch(n, count);
 }
@@ -354,7 +365,7 @@ static int open_replica(struct tsm_raft_node *n, struct tsm_err *err)
         publish(n);
         if (n->peers)
             tsm_raft_publish_members(n);
-        pthread_mutex_unlock(&n->mutex);
+        unlock_published(n);
     }
     return rc;
 }
@@ -415,7 +426,7 @@ static void try_again(struct tsm_raft_node *n)
     n->status.failures++;
     publish(n);
     pthread_cond_broadcast(&n->changed);
-    pthread_mutex_unlock(&n->mutex);
+    unlock_published(n);
 }
 
 /* ---- the node's thread ---- */
@@ -626,6 +637,8 @@ static void *node_main(void *arg)
             n->hangs = false;
             if (n->replica)
                 publish(n);
+            unlock_published(n);
+            pthread_mutex_lock(&n->mutex);
         } else {
             wait_for_work(n);
         }
@@ -785,24 +798,13 @@ int tsm_raft_propose(struct tsm_raft_node *n, struct tsm_raft_proposal *p, struc
         rc = tsm_raft_check_paused(n, err);
     if (rc == TSM_OK && !n->leads && !n->peers)
         rc = tsm_err_set(err, TSM_ENOLEADER, "this member does not lead its group");
-    if (rc == TSM_OK) {
-        if (!n->waiting.first)
-            pthread_cond_signal(&n->work);
+    bool first = rc == TSM_OK && !n->waiting.first;
+    if (rc == TSM_OK)
         tsm_raft_queue_push(&n->waiting, p);
-    }
     pthread_mutex_unlock(&n->mutex);
+    if (first)
+        pthread_cond_signal(&n->work);
     return rc;
-}
-
-void tsm_raft_settle(struct tsm_raft_node *n)
-{
-    pthread_mutex_lock(&n->mutex);
-    uint64_t index = n->committed;
-    n->watchers++;
-    while (n->applied < index && !n->unreadable)
-        pthread_cond_wait(&n->changed, &n->mutex);
-    n->watchers--;
-    pthread_mutex_unlock(&n->mutex);
 }
 
 int tsm_raft_health(struct tsm_raft_node *n, struct tsm_err *err)

@@ -289,6 +289,17 @@ int tsm_raft_next(struct tsm_raft_node *n, struct tsm_raft_committed *c, struct 
     return rc;
 }
 
+void tsm_raft_settle(struct tsm_raft_node *n)
+{
+    pthread_mutex_lock(&n->mutex);
+    uint64_t index = n->committed;
+    n->watchers++;
+    while (n->applied < index && !n->unreadable)
+        pthread_cond_wait(&n->changed, &n->mutex);
+    n->watchers--;
+    pthread_mutex_unlock(&n->mutex);
+}
+
 void tsm_raft_dismiss(struct tsm_raft_node *n, const char *message)
 {
     struct tsm_raft_queue unknown;

@@ -150,6 +150,7 @@ struct tsm_raft_node {
     uint64_t look_at;    /* ms: when to look after the group */
     uint64_t leader_at;  /* ms: when a leader was known */
     uint64_t open_at;    /* ms: when something could be proposed, or nothing waited for that */
+    bool wakes_applier;  /* as soon as it has released the mutex */
     bool alone;          /* none has been known for long, and the administrator has heard so */
     struct {
         uint64_t term;      /* whose leader was logged last */
