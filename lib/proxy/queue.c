@@ -100,7 +100,7 @@ static void land(struct tsm_queue *q, const struct list *l)
     }
     put_back(&q->direct, &q->parked);
     if (landed && q->direct.first) /* it may have waited for these */
-        pthread_cond_signal(&q->to_send);
+        tsm_crew_wake(&q->senders);
 }
 
 /* ---- ends ------------------------------------------------------------------------------------ */
@@ -360,7 +360,7 @@ static struct list take_batch(struct tsm_queue *q)
     }
     fly(q, &batch);
     if (q->direct.first) /* for another thread */
-        pthread_cond_signal(&q->to_send);
+        tsm_crew_wake(&q->senders);
     return batch;
 }
 
@@ -554,7 +554,7 @@ void tsm_queue_look(struct tsm_queue *q)
 {
     pthread_mutex_lock(&q->mutex);
     q->asked = true;
-    pthread_cond_signal(&q->to_send);
+    tsm_crew_wake(&q->senders);
     pthread_mutex_unlock(&q->mutex);
 }
 
@@ -564,6 +564,7 @@ static void *send_main(void *queue)
     struct tsm_delivery d = {0};
     struct tsm_buf joined = {0};
     pthread_mutex_lock(&q->mutex);
+    unsigned number = tsm_crew_join(&q->senders);
     while (!q->closing) {
         while (q->direct.first && awaits_rerouting(q, q->direct.first))
             append(&q->parked, pop(&q->direct));
@@ -573,7 +574,7 @@ static void *send_main(void *queue)
         bool looks = !batch.first && (q->state.away || q->asked) && !q->looking && !q->refuses;
         if (!late.first && !batch.first && !looks) {
             bool soon = q->direct.first || q->state.away;
-            tsm_cond_wait_for(&q->to_send, &q->mutex, soon ? RETRY_MS * TSM_MSEC : TSM_SEC);
+            tsm_crew_rest(&q->senders, number, &q->mutex, soon ? RETRY_MS * TSM_MSEC : TSM_SEC);
             continue;
         }
         q->looking |= looks;
@@ -590,7 +591,7 @@ static void *send_main(void *queue)
         pthread_mutex_lock(&q->mutex);
         q->looking = q->looking && !looks;
         if (q->state.away && !q->closing)
-            tsm_cond_wait_for(&q->to_send, &q->mutex, RETRY_MS * TSM_MSEC);
+            tsm_crew_rest(&q->senders, number, &q->mutex, RETRY_MS * TSM_MSEC);
     }
     pthread_mutex_unlock(&q->mutex);
     tsm_buf_release(&joined);
@@ -684,7 +685,7 @@ static void wake_sender(void *queue)
     const struct tsm_backlog_state s = note_backlog(q);
     q->refuses = q->refuses && s.done < s.last;
     q->looked = q->looked && s.done < s.last;
-    pthread_cond_signal(&q->to_send);
+    tsm_crew_wake(&q->senders);
     pthread_mutex_unlock(&q->mutex);
 }
 
@@ -723,7 +724,10 @@ void tsm_queue_put(struct tsm_queue *q, enum tsm_queue_way way, struct tsm_parce
     bool spools = way == TSM_WAY_SPOOL || (way == TSM_WAY_SAFE && behind);
     append(q->closing ? &refused : spools ? &q->keep : &q->direct, i);
     q->state.pending_bytes += p->content.len;
-    pthread_cond_signal(spools ? &q->to_keep : &q->to_send);
+    if (spools)
+        pthread_cond_signal(&q->to_keep);
+    else
+        tsm_crew_wake(&q->senders);
     pthread_mutex_unlock(&q->mutex);
     fail(q, &refused, TSM_ECLOSING, "shutting down");
     tsm_account_enter(account);
@@ -779,7 +783,7 @@ int tsm_queue_open(const struct tsm_queue_options *opt, struct tsm_queue **out, 
     struct tsm_backlog_options backlog = {opt->fs, opt->dir, opt->log, opt->log_ctx};
     q->opt = *opt;
     pthread_mutex_init(&q->mutex, NULL);
-    pthread_cond_init(&q->to_send, NULL);
+    tsm_crew_init(&q->senders);
     pthread_cond_init(&q->to_keep, NULL);
     int rc = opt->dir ? tsm_backlog_open(&backlog, &q->backlog, err) : TSM_OK;
     if (rc == TSM_OK && opt->dir) {
@@ -805,7 +809,8 @@ void tsm_queue_stop(struct tsm_queue *q)
 {
     pthread_mutex_lock(&q->mutex);
     q->closing = true;
-    pthread_cond_broadcast(&q->to_send);
+    while (tsm_crew_wake(&q->senders))
+        continue;
     pthread_cond_broadcast(&q->to_keep);
     pthread_mutex_unlock(&q->mutex);
     for (unsigned i = 0; i < q->nthreads; i++)
@@ -835,7 +840,7 @@ void tsm_queue_close(struct tsm_queue *q)
     tsm_in_flight_release(&q->flying);
     tsm_drain_close(q->drain);
     tsm_backlog_close(q->backlog);
-    pthread_cond_destroy(&q->to_send);
+    tsm_crew_release(&q->senders);
     pthread_cond_destroy(&q->to_keep);
     pthread_mutex_destroy(&q->mutex);
     tsm_free(q);

@@ -6,6 +6,7 @@
 
 #include "base/job.h"
 #include "base/time.h"
+#include "proxy/crew.h"
 #include "proxy/queue.h"
 #include "proxy/write_order.h"
 
@@ -16,7 +17,7 @@ enum {
     TURN_MS = 60000, /* for a parcel's turn, while the target takes those before it */
     ELECTION_MS = 3000,
     TRANSIT_MS = 5000, /* for a parcel's way through the backlog, if all is well */
-    SENDERS = 8,
+    SENDERS = TSM_CREW_MOST,
 };
 
 struct item {
@@ -48,7 +49,8 @@ struct tsm_queue {
     unsigned nthreads;
 
     pthread_mutex_t mutex; /* for all below */
-    pthread_cond_t to_send, to_keep;
+    struct tsm_crew senders;
+    pthread_cond_t to_keep;
     struct list direct, keep;
     struct list parked; /* taken from the front of `direct`: see awaits_rerouting() */
     struct tsm_in_flight flying;
