@@ -104,9 +104,16 @@ static inline uint64_t key_cell(const struct tsm_reader *r, size_t i, size_t col
     return tsm_table_cell(tsm_dense_row(r->dense, TSM_KEYS, i), column);
 }
 
-/* The part of a key's record behind the key: type, count, entries. */
-static const uint8_t *record_of(const struct tsm_reader *r, size_t i)
+/* The part of a key's record behind the key: type, count, entries. Counting back from the next
+ * record spares a wait for the key's length, but the next group of keys may not be checked. */
+static inline const uint8_t *record_of(const struct tsm_reader *r, size_t i)
 {
+    if (i + 1 < r->nkeys && (i + 1) % TSM_KEY_GROUP) {
+        struct tsm_key_place next = tsm_key_place_get(r->places, i + 1);
+        uint64_t entries = next.block - tsm_key_place_get(r->places, i).block;
+        return at_offset(r, r->index_offset) + at_most(next.record - entries * TSM_ENTRY_SIZE - 3,
+                                                       r->index_size - TSM_ENTRY_SIZE - 3);
+    }
     struct tsm_str key = stored_key(r, i);
     return (const uint8_t *)key.p + key.n;
 }
@@ -261,6 +268,16 @@ __attribute__((flatten)) enum tsm_type tsm_reader_end(const struct tsm_reader *r
     *t = last ? found.tmax : found.tmin;
     *value = !known ? 0 : last ? s.last : s.first;
     return known ? type : TSM_NONE;
+}
+
+__attribute__((flatten)) void tsm_reader_outline(const struct tsm_reader *r, size_t i, size_t entry,
+                                                 struct tsm_outline *o)
+{
+    struct tsm_entry e = tsm_reader_entry(r, i, entry);
+    o->tmin = e.tmin;
+    o->tmax = e.tmax;
+    o->is_last = entry + 1 >= tsm_reader_entries(r, i);
+    o->summarized = tsm_reader_summary(r, i, entry, &o->summary);
 }
 
 size_t tsm_reader_skim(const struct tsm_reader *r, size_t i, size_t entry, struct tsm_summary *s)

@@ -17,11 +17,14 @@ void tsm_reader_warm_last(const struct tsm_reader *r, size_t i)
         return;
     const uint8_t *index = at_offset(r, r->index_offset);
     const uint8_t *summary = r->summaries + (size_t)(next.block - 1) * TSM_SUMMARY_RECORD;
-    __builtin_prefetch(index + here.record);
+    if ((i + 1) % TSM_KEY_GROUP == 0) /* only then the length of the key is read */
+        __builtin_prefetch(index + here.record);
     __builtin_prefetch(index + next.record - behind_key);
-    __builtin_prefetch(index + next.record - TSM_ENTRY_SIZE);
+    if (next.block - here.block > 1)
+        __builtin_prefetch(index + next.record - TSM_ENTRY_SIZE);
     __builtin_prefetch(index + next.record - 1);
     __builtin_prefetch(summary);
+    __builtin_prefetch(summary + TSM_SUMMARY_RECORD / 2);
     __builtin_prefetch(summary + TSM_SUMMARY_RECORD - 1);
 }
 

@@ -21,6 +21,7 @@
 #include "live_engine.h"
 #include "store/read/choice.h"
 #include "store/disk/data_dir.h"
+#include "store/read/live.h"
 #include "store/read/scan.h"
 
 #define RP TSM_STR("autogen")
@@ -215,13 +216,33 @@ static void test_projected_fields_are_one_snapshot(void **state)
     must(tsm_engine_read_series(e, TSM_STR("db"), RP, 1, NULL, &s, &err), &err);
     must(tsm_measurement_find(s, TSM_STR("m"), &m, &err), &err);
     must(tsm_choose_series(s, m, &(struct tsm_wanted){.kind = TSM_WANT_ALL}, &c, &err), &err);
-    tsm_choice_project(c, (uint32_t[]){0, 2}, 2);
-    print_keys(&c->shard, 1, 2, &out);
+    tsm_live_project(&c->shard, (uint32_t[]){0, 2}, 2);
+    print_keys(&c->shard, 2, 3, &out);
     put(e, "db", "m c=4,b=5,a=6 " AT(2));
     print_keys(&c->shard, 0, 1, &out);
     assert_string_equal(tsm_buf_cstr(&out), "m c 1 1\nm a 1 3\n");
     tsm_buf_release(&out);
     tsm_choice_free(c);
+    tsm_engine_release_shard(e, s);
+    tsm_engine_close(e);
+}
+
+/* A flush sorts the columns of a series by name, while a reader has their old positions. */
+static void test_columns_are_found_after_a_flush(void **state)
+{
+    (void)state;
+    struct tsm_engine *e = open_live();
+    struct tsm_shard *s;
+    struct tsm_err err;
+    struct tsm_buf out = {0};
+    create_database(e, "db");
+    put(e, "db", "m d=1,c=\"x\",a=3i " AT(1) "n b=4 " AT(1) "m b=5 " AT(2) "n a=6 " AT(2));
+    must(tsm_engine_read_shard(e, TSM_STR("db"), RP, 1, NULL, &s, &err), &err);
+    flush(e);
+    print_keys(s, 0, s->nkeys, &out);
+    assert_string_equal(tsm_buf_cstr(&out),
+                        "m a 1 3i\nm b 2 5\nm c 1 \"x\"\nm d 1 1\nn a 2 6\nn b 1 4\n");
+    tsm_buf_release(&out);
     tsm_engine_release_shard(e, s);
     tsm_engine_close(e);
 }
@@ -795,6 +816,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_reads_memory_and_files, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_series_by_index, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_series_in_memory_by_index, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_columns_are_found_after_a_flush, make_temp,
+                                        remove_temp),
         cmocka_unit_test_setup_teardown(test_projected_fields_are_one_snapshot, make_temp,
                                         remove_temp),
         cmocka_unit_test_setup_teardown(test_many_databases, make_temp, remove_temp),

@@ -30,7 +30,7 @@ static inline int tsm_tie_compare(size_t n, tsm_tie_string *string, void *ctx, c
         struct tsm_str a, b;
         if (!string(ctx, i, x, 0, &a) || !string(ctx, i, y, 1, &b))
             return 0;
-        int c = tsm_str_cmp(a, b);
+        int c = a.p == b.p && a.n == b.n ? 0 : tsm_str_cmp(a, b);
         if (c)
             return c;
     }

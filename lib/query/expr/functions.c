@@ -101,6 +101,20 @@ static void add_float(struct tsm_partial *p, const int64_t *t, const void *v, si
     p->n += n;
 }
 
+/* Adds n integers with this sum. Mostly they are all of the point, and a double holds the sum. */
+static inline void add_whole(struct tsm_partial *p, int64_t high, uint64_t low, uint64_t n,
+                             bool fresh, struct tsm_arena *a)
+{
+    if (fresh && high == 0 && low <= UINT64_C(1) << 53) {
+        p->sum = (struct tsm_exact){.high = (double)(int64_t)low};
+        p->n = n;
+        return;
+    }
+    begin_sum(p, fresh);
+    tsm_exact_add_integer(&p->sum, high, low, a);
+    p->n += n;
+}
+
 #define ADD_EXACT(name, is_signed)                                                                 \
     static void name(struct tsm_partial *p, const int64_t *t, const void *v, size_t n, bool fresh, \
                      struct tsm_arena *a)                                                          \
@@ -108,10 +122,8 @@ static void add_float(struct tsm_partial *p, const int64_t *t, const void *v, si
         int64_t high;                                                                              \
         uint64_t low;                                                                              \
         UNUSED(t);                                                                                 \
-        begin_sum(p, fresh);                                                                       \
         tsm_sum_integers(v, n, is_signed, &high, &low);                                            \
-        tsm_exact_add_integer(&p->sum, high, low, a);                                              \
-        p->n += n;                                                                                 \
+        add_whole(p, high, low, n, fresh, a);                                                      \
     }
 
 ADD_EXACT(add_mean_integer, true)
@@ -331,12 +343,13 @@ void tsm_fold_summary(enum tsm_function fn, enum tsm_type type, struct tsm_parti
         one.v.u = s->sum.whole.low;
         break;
     case TSM_ACC_EXACT_SUM:
+        if (type != TSM_FLOAT) {
+            add_whole(p, s->sum.whole.high, s->sum.whole.low, s->n, fresh, a);
+            return;
+        }
         begin_sum(p, fresh);
         p->n += s->n;
-        if (type == TSM_FLOAT)
-            tsm_exact_add(&p->sum, s->sum.parts, TSM_SUMMARY_PARTS, a);
-        else
-            tsm_exact_add_integer(&p->sum, s->sum.whole.high, s->sum.whole.low, a);
+        tsm_exact_add(&p->sum, s->sum.parts, TSM_SUMMARY_PARTS, a);
         return;
     case TSM_ACC_MIN:
     case TSM_ACC_MAX:

@@ -11,6 +11,7 @@
 #include "query/plan/unit_cache.h"
 #include "format/scan_bytes.h"
 #include "format/tag_list.h"
+#include "store/read/live.h"
 #include "base/banned.h"
 
 /* an index into an array of names; sorted by name, it can be compared with another sorted list */
@@ -358,34 +359,15 @@ static int select_living(struct listing *l, struct tsm_unit *u)
     return select_series(l, u, TSM_ALWAYS);
 }
 
-/* Drops the keys that the plan does not read, so that their columns are not copied from memory. A
- * series without any of the plan's fields keeps its first key, which holds its name. Plans that
- * share their copies keep all keys, as they must see the same rows. */
-static void project_fields(const struct listing *l, struct tsm_unit *u)
+/* Keeps the columns of other fields from being copied from memory. Plans that share their copies
+ * need all columns, as they must see the same rows. */
+static void project_fields(const struct listing *l, const struct tsm_unit *u)
 {
-    size_t nf = l->p->nfields, cap = 0;
-    if (!l->p->may_project || !u->nseries || u->cached || !u->choice->viewed || nf >= u->nfields)
+    size_t nf = l->p->nfields;
+    if (!l->p->may_project || u->cached || !u->choice->viewed || nf >= u->nfields)
         return;
-    uint32_t *kept = NULL, n = 0;
-    for (size_t i = 0; i < u->nseries; i++) {
-        uint32_t first = n;
-        TSM_GROW(kept, n + nf + 1, cap);
-        for (size_t f = 0; f < nf; f++) {
-            uint32_t *key = &u->keys[i * nf + l->fields[f].index];
-            if (*key == TSM_NO_KEY)
-                continue;
-            if (n == first || kept[n - 1] != *key) /* a field may be read as two types */
-                kept[n++] = *key;
-            *key = n - 1;
-        }
-        if (n == first)
-            kept[n++] = u->series[i].first;
-        u->series[i].first = first;
-        u->series[i].nkeys = n - first;
-    }
-    tsm_choice_project(u->choice, kept, n);
+    tsm_live_project(u->shard, u->keys, u->nseries * nf);
     l->p->projected = true;
-    tsm_free(kept);
 }
 
 static int compare_values(const struct listing *l, const struct tsm_str *x, const struct tsm_str *y)

@@ -2,6 +2,7 @@
 #include "store/memory/chunk.h"
 
 #include "base/assert.h"
+#include "base/lanes.h"
 #include "base/banned.h"
 
 enum { LARGEST_CLASS = TSM_CHUNK_CLASSES - 1, WIDE = 8 };
@@ -101,6 +102,21 @@ void tsm_chunks_add_timed(struct tsm_slab *slab, struct tsm_recent_times *recent
         out[i] = d == (gap) ? TSM_SLOT_GAP : base + (uint64_t)d; \
     }
 
+/* The same for many slots of one byte without gaps. Returns how many are done. */
+TSM_VECTOR static size_t widen_bytes(const uint8_t *narrow, size_t n, uint64_t base,
+                                     uint64_t *restrict out)
+{
+    enum { MANY = 16 };
+    size_t done = 0;
+    for (; done + MANY <= n; done += MANY) {
+        int8_t d[MANY];
+        memcpy(d, narrow + done, sizeof d);
+        for (size_t i = 0; i < MANY; i++)
+            out[done + i] = base + (uint64_t)d[i];
+    }
+    return done;
+}
+
 static void read_slots(const struct tsm_chunk *k, size_t from, size_t n, uint64_t *out)
 {
     const uint8_t *narrow = (const uint8_t *)(k->data + 1) + from * k->width;
@@ -114,6 +130,10 @@ static void read_slots(const struct tsm_chunk *k, size_t from, size_t n, uint64_
     } else if (k->width == 2) {
         WIDEN(int16_t, INT16_MIN)
     } else {
+        if (n >= 16 && tsm_has_vectors() && !memchr(narrow, (uint8_t)INT8_MIN, n)) {
+            size_t done = widen_bytes(narrow, n, base, out);
+            narrow += done, out += done, n -= done;
+        }
         WIDEN(int8_t, INT8_MIN)
     }
 }
@@ -149,6 +169,18 @@ void tsm_chunks_read(const struct tsm_chunk *list, size_t n, uint64_t *slots, in
         read_slots(k, 0, count, slots + n);
         if (k->times)
             memcpy(times + n, k->times->t, count * sizeof *times);
+    }
+}
+
+void tsm_chunks_read_part(const struct tsm_chunk *list, size_t from, size_t to, uint64_t *slots)
+{
+    for (const struct tsm_chunk *k = list; from < to; k = k->older) {
+        size_t first = k->start > from ? k->start : from;
+        if (first >= to)
+            continue;
+        TSM_ASSERT(to - k->start <= k->cap);
+        read_slots(k, first - k->start, to - first, slots + (first - from));
+        to = first;
     }
 }
 

@@ -84,6 +84,8 @@ bool tsm_chunks_set(struct tsm_slab *slab, struct tsm_chunk **list, size_t i, ui
                     uint64_t *was);
 /* Copies all n slots, and their times if they have any. */
 void tsm_chunks_read(const struct tsm_chunk *list, size_t n, uint64_t *slots, int64_t *times);
+/* Copies the slots [from, to) of a list of fewer than 2^32. */
+void tsm_chunks_read_part(const struct tsm_chunk *list, size_t from, size_t to, uint64_t *slots);
 /* The last of its n > 0 slots. */
 uint64_t tsm_chunks_last(const struct tsm_chunk *list, size_t n);
 void tsm_chunks_free(struct tsm_slab *slab, struct tsm_recent_times *recent,

@@ -277,7 +277,7 @@ void tsm_memtable_add_made(struct tsm_memtable_made *made, const struct tsm_mem_
                            const struct tsm_field_def *field)
 {
     TSM_GROW(made->columns, made->n + 1, made->cap);
-    made->columns[made->n++] = (struct tsm_made_column){s, field};
+    made->columns[made->n++] = (struct tsm_made_column){s, field, s->slice.ncolumns};
 }
 
 /* Notes that a series gets a column in its present slice. */

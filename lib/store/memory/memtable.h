@@ -160,6 +160,7 @@ void tsm_memtable_watch(struct tsm_memtable *m);
 struct tsm_made_column {
     const struct tsm_mem_series *series;
     const struct tsm_field_def *field;
+    uint32_t position; /* in the series' slice, until a flush sorts that by name */
 };
 /* The columns that series got in the shard, in the order of their creation. */
 const struct tsm_made_column *tsm_memtable_made(const struct tsm_memtable *m, uint32_t shard,
@@ -179,9 +180,8 @@ void tsm_memtable_unhold(struct tsm_memtable *m, unsigned epoch);
 /* The series of that key, or NULL. Its columns have all its values now. */
 const struct tsm_mem_series *tsm_memtable_find(struct tsm_memtable *m, struct tsm_str series_key,
                                                uint64_t hash);
-/* Prefetches the series with these n hashes, and one column of each, for tsm_memtable_find(). */
-void tsm_memtable_prefetch(const struct tsm_memtable *m, const uint64_t *hashes, size_t n,
-                           uint32_t column);
+/* Moves the staged rows of one of the memtable's series to its columns. */
+void tsm_memtable_show(struct tsm_memtable *m, const struct tsm_mem_series *s);
 /* The columns of a series in a shard; ncolumns 0: none. */
 struct tsm_slice tsm_memtable_slice(const struct tsm_mem_series *s, uint32_t shard);
 /* The columns that the series had in the shard when the next column was to get this number. NULL:

@@ -66,44 +66,24 @@ void tsm_memtable_unhold(struct tsm_memtable *m, unsigned epoch)
         tsm_memtable_forget_before(m);
 }
 
+void tsm_memtable_show(struct tsm_memtable *m, const struct tsm_mem_series *s)
+{
+    if (!s->raw.note || !tsm_memtable_stage(m, s)->n)
+        return;
+    struct tsm_account *reader = tsm_account_enter(NULL);
+    tsm_memtable_empty_stage(m, s->same);
+    tsm_memtable_note_sizes(m);
+    tsm_account_enter(reader);
+}
+
 const struct tsm_mem_series *tsm_memtable_find(struct tsm_memtable *m, struct tsm_str series_key,
                                                uint64_t hash)
 {
     struct tsm_mem_series *s = tsm_memtable_spelling(m, series_key, hash);
     if (!s || s->same != s)
         return NULL;
-    if (s->raw.note && tsm_memtable_stage(m, s)->n) {
-        struct tsm_account *reader = tsm_account_enter(NULL);
-        tsm_memtable_empty_stage(m, s);
-        tsm_memtable_note_sizes(m);
-        tsm_account_enter(reader);
-    }
+    tsm_memtable_show(m, s);
     return s;
-}
-
-/* Returns the first series with this hash, or NULL. It reads nothing of the series itself. */
-static const struct tsm_mem_series *guess_series(const struct tsm_series_index *x, uint64_t hash)
-{
-    size_t i = hash & x->mask;
-    while (x->slots[i].entry && x->slots[i].hash != hash)
-        i = (i + 1) & x->mask;
-    return (const struct tsm_mem_series *)x->slots[i].entry;
-}
-
-void tsm_memtable_prefetch(const struct tsm_memtable *m, const uint64_t *hashes, size_t n,
-                           uint32_t column)
-{
-    for (size_t i = 0; i < n; i++)
-        tsm_series_index_prefetch(&m->index, hashes[i]);
-    for (size_t i = 0; i < n; i++)
-        __builtin_prefetch(guess_series(&m->index, hashes[i]));
-    for (size_t i = 0; i < n; i++) {
-        const struct tsm_mem_series *s = guess_series(&m->index, hashes[i]);
-        if (s && column < s->slice.ncolumns) {
-            __builtin_prefetch(s->raw.p);
-            __builtin_prefetch(&s->slice.columns[column]);
-        }
-    }
 }
 
 struct tsm_slice tsm_memtable_slice(const struct tsm_mem_series *s, uint32_t shard)

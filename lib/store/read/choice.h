@@ -30,10 +30,6 @@ int tsm_choose_series(const struct tsm_shard *s, const struct tsm_measurement *m
 int tsm_choose_series_in(const struct tsm_shard *s, const struct tsm_measurement *m,
                          const struct tsm_wanted *wanted, struct tsm_period period,
                          struct tsm_choice **c, struct tsm_err *err);
-/* Reduces c->shard to n of its keys. Those of a series must be adjacent and ascend. They get the
- * numbers 0 to n - 1, and reading a series copies no other columns from memory. This needs
- * c->viewed, must precede all reads, and empties c->series. */
-void tsm_choice_project(struct tsm_choice *c, const uint32_t *keys, size_t n);
 void tsm_choice_free(struct tsm_choice *c); /* NULL is allowed */
 
 static inline struct tsm_str tsm_choice_key(const struct tsm_choice *c, size_t i)

@@ -1,6 +1,8 @@
 /* store/read/key_blocks.c: the times of blocks, from indexes and the heads of columns. */
 #include "store/read/key_blocks.h"
 
+#include "codec/extreme.h"
+#include "format/tsm_reader_end.h"
 #include "store/disk/log.h"
 #include "store/read/live.h"
 #include "base/banned.h"
@@ -68,16 +70,16 @@ void tsm_key_last_block(const struct tsm_shard *s, size_t key, int64_t t, struct
 {
     struct tsm_place single;
     size_t n;
-    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
+    const struct tsm_place *p = tsm_stored_places(s, key, &single, &n);
     for (size_t i = 0; i < n; i++) {
         if (p[i].file < s->nfiles)
             last_in_file(s->files[p[i].file], p[i].position, t, last);
-        else if (!s->live)
+        else
             last_in_log(&s->log->items[p[i].position].values, t, last);
     }
     const struct tsm_key_view *v = s->live ? tsm_live_view(s, key) : NULL;
     for (size_t i = 0; v && i < v->n; i++)
-        last_in_memory(v->columns[i], t, last);
+        last_in_memory(&v->columns[i], t, last);
 }
 
 /* ---- all of them ----------------------------------------------------------------------------- */
@@ -96,22 +98,36 @@ static void visit(const struct visit *v, struct tsm_span block, const struct tsm
 
 static void visit_file(const struct visit *v, const struct tsm_reader *r, size_t key)
 {
-    size_t entries = tsm_reader_entries(r, key);
-    for (size_t i = tsm_reader_entry_at(r, key, 0, v->range.tmin); i < entries; i++) {
-        struct tsm_entry e = tsm_reader_entry(r, key, i);
-        struct tsm_summary summary;
-        if (e.tmin > v->range.tmax)
-            break;
-        visit(v, (struct tsm_span){e.tmin, e.tmax},
-              tsm_reader_summary(r, key, i, &summary) ? &summary : NULL);
+    size_t i = tsm_reader_first_at(r, key, v->range.tmin);
+    struct tsm_outline o;
+    for (bool more = i == 0 || i < tsm_reader_entries(r, key); more; i++) {
+        tsm_reader_outline(r, key, i, &o);
+        visit(v, (struct tsm_span){o.tmin, o.tmax}, o.summarized ? &o.summary : NULL);
+        more = !o.is_last && o.tmax < v->range.tmax;
     }
 }
 
-static void visit_memory(const struct visit *v, const struct tsm_column *c)
+/* Sets only n, min and max. False: the tail has gaps, or no numbers. */
+static bool measure_tail(const struct tsm_column *c, struct tsm_summary *s)
+{
+    uint64_t slots[TSM_BLOCK_POINTS];
+    enum tsm_type type = c->field->type;
+    if (!c->n || c->n != c->slots || c->n > TSM_BLOCK_POINTS || !tsm_type_is_number(type))
+        return false;
+    tsm_chunks_read_part(c->tail, 0, c->n, slots);
+    s->n = c->n;
+    s->min = slots[tsm_find_min(type, slots, c->n)];
+    s->max = slots[tsm_find_max(type, slots, c->n)];
+    return true;
+}
+
+static void visit_memory(const struct visit *v, const struct tsm_column *c, bool measure)
 {
     struct tsm_span parts[2];
+    struct tsm_summary tail;
+    measure = measure && c->first <= v->range.tmax && c->newest >= v->range.tmin;
     for (size_t i = raw_parts(c, parts); i-- > 0;)
-        visit(v, parts[i], NULL);
+        visit(v, parts[i], i == 0 && measure && measure_tail(c, &tail) ? &tail : NULL);
     for (const struct tsm_encoded *b = c->blocks; b && b->tmax >= v->range.tmin; b = b->older)
         visit(v, (struct tsm_span){b->tmin, b->tmax}, b->summary.n ? &b->summary : NULL);
 }
@@ -124,16 +140,16 @@ void tsm_key_each_block(const struct tsm_shard *s, size_t key, struct tsm_span r
     const struct visit v = {range, each, ctx};
     struct tsm_place single;
     size_t n;
-    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
+    const struct tsm_place *p = tsm_stored_places(s, key, &single, &n);
     for (size_t i = 0; i < n; i++) {
         if (p[i].file < s->nfiles) {
             visit_file(&v, s->files[p[i].file], p[i].position);
-        } else if (!s->live) {
+        } else {
             const struct tsm_values *log = &s->log->items[p[i].position].values;
             visit(&v, (struct tsm_span){log->t[0], log->t[log->n - 1]}, NULL);
         }
     }
     const struct tsm_key_view *view = s->live ? tsm_live_view(s, key) : NULL;
     for (size_t i = 0; view && i < view->n; i++)
-        visit_memory(&v, view->columns[i]);
+        visit_memory(&v, &view->columns[i], s->views->is_glance);
 }

@@ -41,13 +41,11 @@ void tsm_key_range(const struct tsm_shard *s, size_t key, int64_t *tmin, int64_t
 {
     struct tsm_place single;
     size_t n;
-    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
+    const struct tsm_place *p = tsm_stored_places(s, key, &single, &n);
     *tmin = INT64_MAX;
     *tmax = INT64_MIN;
     for (size_t i = 0; i < n; i++) {
         int64_t from, to;
-        if (p[i].file == s->nfiles && s->live)
-            continue;
         if (p[i].file == s->nfiles) {
             const struct tsm_values *v = &s->log->items[p[i].position].values;
             from = v->t[0];
@@ -62,8 +60,8 @@ void tsm_key_range(const struct tsm_shard *s, size_t key, int64_t *tmin, int64_t
     }
     const struct tsm_key_view *v = s->live ? tsm_live_view(s, key) : NULL;
     for (size_t i = 0; v && i < v->n; i++) {
-        *tmin = min_of(*tmin, tsm_column_oldest(v->columns[i]));
-        *tmax = max_of(*tmax, v->columns[i]->newest);
+        *tmin = min_of(*tmin, tsm_column_oldest(&v->columns[i]));
+        *tmax = max_of(*tmax, v->columns[i].newest);
     }
 }
 
@@ -92,10 +90,8 @@ size_t tsm_key_blocks(const struct tsm_shard *s, size_t key, int64_t tmin, int64
 {
     struct tsm_place single;
     size_t n, blocks = 0;
-    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
+    const struct tsm_place *p = tsm_stored_places(s, key, &single, &n);
     for (size_t i = 0; i < n && tmin <= tmax; i++) {
-        if (p[i].file == s->nfiles && s->live)
-            continue;
         if (p[i].file == s->nfiles) {
             const struct tsm_values *v = &s->log->items[p[i].position].values;
             size_t values = count_between(v, tmin, tmax);
@@ -112,7 +108,7 @@ size_t tsm_key_blocks(const struct tsm_shard *s, size_t key, int64_t tmin, int64
     }
     const struct tsm_key_view *v = s->live && tmin <= tmax ? tsm_live_view(s, key) : NULL;
     for (size_t i = 0; v && i < v->n; i++)
-        blocks += count_blocks_in_memory(v->columns[i], tmin, tmax);
+        blocks += count_blocks_in_memory(&v->columns[i], tmin, tmax);
     return blocks;
 }
 
@@ -142,10 +138,8 @@ void tsm_key_cost(const struct tsm_shard *s, size_t key, int64_t tmin, int64_t t
 {
     struct tsm_place single;
     size_t n;
-    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
+    const struct tsm_place *p = tsm_stored_places(s, key, &single, &n);
     for (size_t i = 0; i < n && tmin <= tmax; i++) {
-        if (p[i].file == s->nfiles && s->live)
-            continue;
         if (p[i].file == s->nfiles) {
             const struct tsm_values *v = &s->log->items[p[i].position].values;
             cost->cached += count_between(v, tmin, tmax);
@@ -155,7 +149,7 @@ void tsm_key_cost(const struct tsm_shard *s, size_t key, int64_t tmin, int64_t t
     }
     const struct tsm_key_view *v = s->live && tmin <= tmax ? tsm_live_view(s, key) : NULL;
     for (size_t i = 0; v && i < v->n; i++)
-        cost->cached += count_values_in_memory(v->columns[i], tmin, tmax);
+        cost->cached += count_values_in_memory(&v->columns[i], tmin, tmax);
 }
 
 /* Whether a tombstone of the file is about the key. */
@@ -171,16 +165,28 @@ bool tsm_key_is_cut(const struct tsm_shard *s, size_t key)
 {
     struct tsm_place single;
     size_t n;
-    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
+    const struct tsm_place *p = tsm_stored_places(s, key, &single, &n);
     for (size_t i = 0; i < n; i++)
         if (p[i].file != s->nfiles && is_cut(s->files[p[i].file], p[i].position))
             return true;
     return false;
 }
 
+/* The newest column of a key, if it has been copied and has a tail. */
+static const struct tsm_column *copied_tail(const struct tsm_shard *s, size_t key)
+{
+    const struct tsm_key_view *v = s->nhomes ? tsm_live_copied(s, key) : NULL;
+    return v && v->n && v->columns[v->n - 1].n ? &v->columns[v->n - 1] : NULL;
+}
+
 void tsm_key_warm_place(const struct tsm_shard *s, size_t key)
 {
-    if (s->places)
+    const struct tsm_column *c = copied_tail(s, key);
+    if (c)
+        __builtin_prefetch(c->tail);
+    if (s->nhomes)
+        __builtin_prefetch(&s->homes[key * s->nhomes]);
+    if (s->places && (!s->live || s->nfiles))
         __builtin_prefetch(&s->first[key]);
     else if (s->nfiles)
         tsm_reader_warm_place(s->files[0], key);
@@ -188,11 +194,21 @@ void tsm_key_warm_place(const struct tsm_shard *s, size_t key)
 
 void tsm_key_warm_last(const struct tsm_shard *s, size_t key)
 {
+    enum { FEW_SLOTS = 32 };
     struct tsm_place single;
     size_t n;
-    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
+    const struct tsm_place *p = tsm_stored_places(s, key, &single, &n);
     if (n && p[n - 1].file < s->nfiles)
         tsm_reader_warm_last(s->files[p[n - 1].file], p[n - 1].position);
+    const struct tsm_column *c = copied_tail(s, key);
+    if (c && c->slots > FEW_SLOTS) { /* then the head of its chunk does not bring them along */
+        const struct tsm_chunk *k = c->tail;
+        __builtin_prefetch((const char *)(k->data + (k->width < 8)) +
+                           tsm_chunk_place(k, c->slots - 1U) * k->width);
+        __builtin_prefetch(k->older);
+    } else if (c) {
+        __builtin_prefetch(c->tail);
+    }
 }
 
 struct end { /* the outermost value so far */
@@ -243,17 +259,16 @@ bool tsm_key_end(const struct tsm_shard *s, size_t key, int64_t tmin, int64_t tm
 {
     struct tsm_place single;
     size_t n;
-    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
+    const struct tsm_place *p = tsm_stored_places(s, key, &single, &n);
     const struct tsm_key_view *v = s->live ? tsm_live_view(s, key) : NULL;
     struct end e = {.last = last};
     if (v && tsm_live_check(s, NULL) != TSM_OK)
         return false;
     for (size_t i = v ? v->n : 0; i-- > 0;)
-        if (!end_in_memory(v->columns[i], &e, value))
+        if (!end_in_memory(&v->columns[i], &e, value))
             return false;
     for (size_t i = n; i-- > 0;)
-        if (p[i].file == s->nfiles ? !s->live
-                                   : !end_in_file(s->files[p[i].file], p[i].position, &e, value))
+        if (p[i].file == s->nfiles || !end_in_file(s->files[p[i].file], p[i].position, &e, value))
             return false;
     *t = e.t;
     return e.found && e.t >= tmin && e.t <= tmax;

@@ -3,20 +3,15 @@
 
 #include <stdatomic.h>
 
-#include "base/alloc.h"
-#include "base/map.h"
-#include "format/series_key.h"
+#include "base/account.h"
+#include "base/assert.h"
+#include "base/huge.h"
 #include "base/banned.h"
 
 enum {
-    MOST_AHEAD = 32, /* series that are copied in one turn */
-    PAGE = 256,      /* keys */
-    BURST = 16,      /* keys whose values are prefetched together */
-    LINE = 64,       /* bytes of a cache line */
-};
-
-struct tsm_view_page {
-    _Atomic(const struct tsm_key_view *) views[PAGE]; /* NULL: not copied yet */
+    TURN_KEYS = 512, /* no further series is copied in the turn that has so many */
+    AHEAD = 24,      /* columns that are prefetched; the processor drops more */
+    WORD = 64,       /* bits */
 };
 
 /* A copy need not have more of its field: what the writer has may be gone when it is read. */
@@ -31,7 +26,7 @@ static const struct tsm_key_view nothing;
 struct tsm_live_views *tsm_live_views_new(size_t nkeys)
 {
     struct tsm_live_views *v = tsm_calloc(1, sizeof *v);
-    v->pages = tsm_calloc(nkeys / PAGE + 1, sizeof *v->pages);
+    v->pages = tsm_calloc(nkeys / TSM_VIEW_PAGE + 1, sizeof *v->pages);
     pthread_mutex_init(&v->mutex, NULL);
     return v;
 }
@@ -41,273 +36,252 @@ void tsm_live_views_free(struct tsm_live_views *v)
     if (!v)
         return;
     tsm_free((void *)v->pages);
+    tsm_free(v->wanted);
+    tsm_live_views_free(v->glance ? v->glance->views : NULL);
+    tsm_free(v->glance);
     tsm_arena_release(&v->arena);
+    tsm_arena_release(&v->sides);
     pthread_mutex_destroy(&v->mutex);
     tsm_free(v);
 }
 
-/* NULL: the key has not been copied yet. */
-static const struct tsm_key_view *view_of(const struct tsm_live_views *v, size_t key)
+void tsm_live_project(const struct tsm_shard *s, const uint32_t *keys, size_t n)
 {
-    struct tsm_view_page *page = atomic_load_explicit(&v->pages[key / PAGE], memory_order_acquire);
-    return page ? atomic_load_explicit(&page->views[key % PAGE], memory_order_acquire) : NULL;
+    size_t words = s->nkeys / WORD + 1;
+    struct tsm_read_keys *wanted = s->views->wanted = tsm_calloc(words, sizeof *wanted);
+    for (size_t i = 0; i < n; i++)
+        if (keys[i] < s->nkeys)
+            wanted[keys[i] / WORD].bits |= UINT64_C(1) << keys[i] % WORD;
+    for (size_t i = 1; i < words; i++)
+        wanted[i].slot = wanted[i - 1].slot + (size_t)__builtin_popcountll(wanted[i - 1].bits);
 }
 
-/* The caller holds the mutex. */
-static void set_view(struct tsm_live_views *v, size_t key, const struct tsm_key_view *view)
+void tsm_live_glance(const struct tsm_shard *s, const uint32_t *keys, size_t n)
 {
-    struct tsm_view_page *page = atomic_load_explicit(&v->pages[key / PAGE], memory_order_relaxed);
-    if (!page) {
-        page = tsm_arena_calloc(&v->arena, sizeof *page);
-        atomic_store_explicit(&v->pages[key / PAGE], page, memory_order_release);
+    struct tsm_shard *g = s->views->glance = tsm_alloc(sizeof *g);
+    *g = *s;
+    g->views = tsm_live_views_new(s->nkeys);
+    g->views->is_glance = true;
+    tsm_live_project(g, keys, n);
+}
+
+/* The first wanted key from this one on. There is none before `end` if the result is not. */
+static inline size_t next_wanted(const struct tsm_live_views *v, size_t key, size_t end)
+{
+    for (; v->wanted && key < end; key += WORD - key % WORD) {
+        uint64_t bits = v->wanted[key / WORD].bits >> key % WORD;
+        if (bits)
+            return key + (size_t)__builtin_ctzll(bits);
     }
-    atomic_store_explicit(&page->views[key % PAGE], view, memory_order_release);
+    return key;
 }
 
-/* Some keys of a series. */
-struct keys {
-    struct tsm_str series;
-    uint64_t hash;
-    size_t from, to;
-    struct tsm_str whole; /* the one key, if it has several separators */
-};
+/* ---- memory for the copies; the caller holds the mutex ---- */
 
-/* Where in the key the separator is that starts at or after `from`; key.n: there is none. */
-static size_t find_separator(struct tsm_str key, size_t from)
+/* Faults of small pages would take longer than the copying. */
+static void *allocate(struct tsm_live_views *v, size_t size)
 {
-    struct tsm_str before, behind;
-    return from < key.n && tsm_key_split(tsm_str(key.p + from, key.n - from), &before, &behind)
-               ? from + before.n
-               : key.n;
+    enum { MUCH = 2 << 20, PIECE = 16 << 20, SHARE = 16 };
+    if (size > v->nunused && size < MUCH && v->arena.bytes >= MUCH &&
+        tsm_account_fits_array(PIECE, SHARE, NULL) == TSM_OK) {
+        v->unused = tsm_arena_take(&v->arena, tsm_alloc_huge(PIECE, 1), PIECE);
+        v->nunused = PIECE;
+    }
+    if (size >= v->nunused)
+        return tsm_arena_alloc(&v->arena, size);
+    v->nunused -= size;
+    return v->unused + v->nunused;
+}
+
+static void make_page(struct tsm_live_views *v, size_t slot)
+{
+    _Atomic(struct tsm_view_page *) *page = &v->pages[slot / TSM_VIEW_PAGE];
+    size_t size = sizeof(struct tsm_view_page);
+    if (!atomic_load_explicit(page, memory_order_relaxed))
+        atomic_store_explicit(page, memset(allocate(v, size), 0, size), memory_order_release);
 }
 
 /* ---- copying ---- */
 
-/* k->series may end at a later separator than the first one. */
-static struct tsm_str key_field(const struct tsm_shard *s, size_t key, const struct keys *k)
+/* The keys that are copied in one turn, series by series. */
+struct turn {
+    const struct tsm_shard *s;
+    struct slotted {
+        uint32_t key, slot;
+        const void *column; /* to prefetch */
+    } * keys;
+    size_t n;
+    char *room; /* for their views */
+    /* the series that was looked at last */
+    const struct tsm_mem_series *series;
+    const struct tsm_slice_before *before;
+    struct tsm_slice slice;
+};
+
+/* The column in the place that a key had in a memtable at first; or NULL. It is not read. */
+static inline const struct tsm_column *column_at(struct turn *t, size_t key, size_t table)
 {
-    if (k->whole.p == NULL)
-        return tsm_shard_key_field(s, key, k->series.n);
-    size_t at = k->series.n + TSM_FIELD_SEPARATOR.n;
-    return tsm_str(k->whole.p + at, k->whole.n - at);
+    const struct tsm_live *l = t->s->live;
+    struct tsm_key_home h = t->s->homes[key * t->s->nhomes + table];
+    if (!h.series)
+        return NULL;
+    if (h.series != t->series) {
+        tsm_memtable_show(l->tables[table].memtable, t->series = h.series);
+        t->before = tsm_memtable_before(h.series, l->shard, l->tables[table].limit);
+        t->slice = tsm_memtable_slice(h.series, l->shard);
+    }
+    if (h.position >= (t->before ? t->before->ncolumns : t->slice.ncolumns))
+        return NULL;
+    return t->before ? &t->before->columns[h.position].column : &t->slice.columns[h.position];
 }
 
-/* The key of a field, or k->to. */
-static size_t find_key(const struct tsm_shard *s, const struct keys *k, struct tsm_str field)
+static inline const struct tsm_column *find_column(struct turn *t, size_t key, size_t table)
 {
-    size_t from = k->from, to = k->to;
-    while (from < to) {
+    const struct tsm_field_def *field = t->s->homes[key * t->s->nhomes + table].field;
+    const struct tsm_column *c = column_at(t, key, table);
+    if (!c)
+        return NULL;
+    for (size_t from = 0, to = t->slice.ncolumns; c->field != field;) { /* a flush has sorted */
+        if (from == to)
+            return NULL;
         size_t middle = from + (to - from) / 2;
-        int c = tsm_str_cmp(key_field(s, middle, k), field);
-        if (c == 0)
-            return middle;
-        if (c < 0)
+        c = &t->slice.columns[middle];
+        if (tsm_str_cmp(c->field->name, field->name) < 0)
             from = middle + 1;
         else
             to = middle;
     }
-    return k->to;
+    return c;
 }
 
-static const struct tsm_column *copy(struct tsm_live_views *v, const struct tsm_column *c)
+static const struct tsm_key_view *make_view(struct turn *t, size_t key)
 {
-    struct tsm_column *out = tsm_arena_alloc(&v->arena, sizeof *out);
-    struct tsm_column_side *side = c->side ? tsm_arena_alloc(&v->arena, sizeof *side) : NULL;
-    tsm_column_copy(c, &type_only[c->field->type], out, side);
-    return out;
-}
-
-/* found: per key of k and table. */
-static void copy_column(struct tsm_live *l, const struct tsm_shard *s, const struct keys *k,
-                        size_t key, size_t table, const struct tsm_column *c,
-                        const struct tsm_column **found)
-{
-    if (key < k->to && c->number < l->tables[table].limit && !tsm_column_is_empty(c) &&
-        tsm_shard_key_type(s, key) == c->field->type)
-        found[(key - k->from) * l->ntables + table] = copy(s->views, c);
-}
-
-/* Neighbouring series mostly have their columns in the same order. Returns whether each key's
- * column is where it was in the last series, so that no other column needs to be read. */
-static bool are_guesses_right(const struct tsm_shard *s, const struct keys *k,
-                              struct tsm_slice slice)
-{
-    const uint32_t *guess = s->views->guesses;
-    bool right = k->to - k->from <= TSM_LIVE_GUESSES;
-    for (size_t key = k->from; key < k->to && right; key++, guess++)
-        right = *guess < slice.ncolumns &&
-                tsm_str_eq(slice.columns[*guess].field->name, key_field(s, key, k));
-    return right;
-}
-
-/* The caller holds the fair lock. */
-static void copy_series(struct tsm_live *l, const struct tsm_shard *s, const struct keys *k,
-                        const struct tsm_column **found)
-{
-    for (size_t i = 0; i < l->ntables; i++) {
-        const struct tsm_live_table *t = &l->tables[i];
-        const struct tsm_mem_series *series = tsm_memtable_find(t->memtable, k->series, k->hash);
-        if (!series)
+    const struct tsm_shard *s = t->s;
+    struct tsm_key_view *view = (struct tsm_key_view *)(void *)t->room;
+    size_t n = 0;
+    for (size_t i = 0; i < s->nhomes; i++) {
+        const struct tsm_column *c = find_column(t, key, i);
+        if (!c || c->number >= s->live->tables[i].limit || tsm_column_is_empty(c))
             continue;
-        const struct tsm_slice_before *before = tsm_memtable_before(series, l->shard, t->limit);
-        struct tsm_slice slice = tsm_memtable_slice(series, l->shard);
-        uint32_t *guesses = s->views->guesses;
-        if (!before && are_guesses_right(s, k, slice)) {
-            for (size_t key = k->from; key < k->to; key++)
-                copy_column(l, s, k, key, i, &slice.columns[guesses[key - k->from]], found);
-            continue;
-        }
-        for (uint32_t at = 0; at < (before ? before->ncolumns : slice.ncolumns); at++) {
-            const struct tsm_column *c = before ? &before->columns[at].column : &slice.columns[at];
-            size_t key = find_key(s, k, c->field->name);
-            if (key < k->to && key - k->from < TSM_LIVE_GUESSES)
-                guesses[key - k->from] = at;
-            copy_column(l, s, k, key, i, c, found);
-        }
+        tsm_column_copy(c, &type_only[c->field->type], &view->columns[n++],
+                        c->side ? tsm_arena_alloc(&s->views->sides, sizeof *c->side) : NULL);
     }
+    if (n == 0)
+        return &nothing;
+    view->n = n;
+    t->room += sizeof *view + n * sizeof *view->columns;
+    return view;
 }
 
-static void set_views(const struct tsm_live *l, struct tsm_live_views *to, const struct keys *k,
-                      const struct tsm_column *const *found)
+/* Takes the memory beforehand, so that the writer does not wait for it. */
+static void make_room(struct turn *t)
 {
-    for (size_t key = k->from; key < k->to; key++, found += l->ntables) {
-        size_t n = 0;
-        for (size_t i = 0; i < l->ntables; i++)
-            n += found[i] != NULL;
-        const struct tsm_key_view *view = &nothing;
-        if (n > 0) {
-            struct tsm_key_view *v = tsm_arena_alloc(&to->arena,
-                                                     sizeof *v + n * sizeof *v->columns);
-            v->n = 0;
-            for (size_t i = 0; i < l->ntables; i++)
-                if (found[i])
-                    v->columns[v->n++] = found[i];
-            view = v;
+    enum { SMALL_PAGE = 4096 };
+    const struct tsm_shard *s = t->s;
+    size_t size = t->n * sizeof(struct tsm_key_view);
+    for (size_t k = 0; k < t->n; k++)
+        for (size_t i = 0; i < s->nhomes; i++) {
+            const struct tsm_mem_series *series = s->homes[t->keys[k].key * s->nhomes + i].series;
+            __builtin_prefetch(series);
+            size += series ? sizeof(struct tsm_column) : 0;
         }
-        if (!view_of(to, key))
-            set_view(to, key, view);
+    tsm_turn_lock(&s->views->mutex);
+    for (size_t k = 0; k < t->n; k++)
+        make_page(s->views, t->keys[k].slot);
+    t->room = allocate(s->views, size);
+    pthread_mutex_unlock(&s->views->mutex);
+    for (size_t at = 0; at < size; at += SMALL_PAGE)
+        t->room[at] = 0;
+}
+
+static _Atomic(const struct tsm_key_view *) *place_of(const struct tsm_live_views *v, size_t slot)
+{
+    return &atomic_load_explicit(&v->pages[slot / TSM_VIEW_PAGE], memory_order_acquire)
+                ->views[slot % TSM_VIEW_PAGE];
+}
+
+/* Views are set under the fair lock. So of two threads that copy a series, the first sets all. */
+static void copy_keys(struct turn *t)
+{
+    const struct tsm_shard *s = t->s;
+    make_room(t);
+    for (size_t k = 0; k < t->n; k++)
+        __builtin_prefetch(place_of(s->views, t->keys[k].slot), 1);
+    tsm_turn_take(s->live->turn);
+    for (size_t i = 0; i < s->nhomes; i++)
+        for (size_t k = 0; k < t->n; k++) {
+            t->keys[k].column = column_at(t, t->keys[k].key, i);
+            if (k < AHEAD || i + 1 < s->nhomes)
+                __builtin_prefetch(t->keys[k].column);
+        }
+    for (size_t k = 0; k < t->n; k++) {
+        if (k + AHEAD < t->n)
+            __builtin_prefetch(t->keys[k + AHEAD].column);
+        _Atomic(const struct tsm_key_view *) *to = place_of(s->views, t->keys[k].slot);
+        if (!atomic_load_explicit(to, memory_order_relaxed))
+            atomic_store_explicit(to, make_view(t, t->keys[k].key), memory_order_release);
     }
+    tsm_turn_give(s->live->turn);
 }
 
 /* ---- which ones ---- */
 
-static struct keys make_keys(struct tsm_str series, size_t from, size_t to)
+/* Returns how many of the series it has copied. */
+static size_t copy_series(const struct tsm_shard *s, const struct tsm_live_series *series, size_t n)
 {
-    return (struct keys){series, tsm_hash(series), from, to, {0}};
+    struct turn t = {.s = s};
+    size_t cap = 0, done = 0;
+    TSM_GROW(t.keys, TURN_KEYS / 2, cap);
+    for (; done < n && t.n < TURN_KEYS; done++) {
+        size_t end = (size_t)series[done].first + series[done].nkeys;
+        size_t key = next_wanted(s->views, series[done].first, end);
+        if (done && key < end && tsm_live_copied(s, key))
+            continue;
+        size_t slot = key < end ? tsm_live_slot(s->views, key) : 0;
+        for (; key < end; key = next_wanted(s->views, key + 1, end)) {
+            TSM_GROW(t.keys, t.n + 1, cap);
+            t.keys[t.n++] = (struct slotted){(uint32_t)key, (uint32_t)slot++, NULL};
+            __builtin_prefetch(&s->homes[key * s->nhomes]);
+        }
+    }
+    copy_keys(&t);
+    tsm_free(t.keys);
+    return done;
 }
 
-/* Returns NULL if a file has key i, or if there is no such key. */
-static const struct tsm_extra_key *extra_key(const struct tsm_shard *s, size_t i)
+void tsm_live_copy(const struct tsm_shard *s, const struct tsm_live_series *series, size_t n)
 {
-    const struct tsm_place *p = s->places && i < s->nkeys ? &s->places[s->first[i]] : NULL;
-    return p && p->file == s->nfiles ? &s->extras[p->position] : NULL;
+    if (s->nhomes)
+        copy_series(s, series, n);
 }
 
-static bool is_of_series(const struct tsm_shard *s, size_t i, struct tsm_str series,
-                         struct tsm_key_room *room)
+static struct tsm_live_series series_of(const struct tsm_shard *s, size_t key)
 {
-    const struct tsm_extra_key *x = extra_key(s, i);
-    if (x && !memchr(x->field->name.p, TSM_FIELD_SEPARATOR.p[0], x->field->name.n))
-        return tsm_str_eq(x->series, series); /* its text need not be put together */
-    struct tsm_str key = tsm_shard_key_in(s, i, room);
-    return tsm_key_is_of(key, series) && find_separator(key, series.n + 1) == key.n;
-}
-
-/* The keys of the same series around a key whose one separator is at `at`. Where there are several
- * in a key it may be of one series or another, so it stands alone. */
-static struct keys find_series(const struct tsm_shard *s, size_t key, size_t at,
-                               struct tsm_key_room *room)
-{
-    struct tsm_str series = tsm_shard_key_series(s, key, at);
     size_t from = key, to = key + 1;
-    while (from > 0 && is_of_series(s, from - 1, series, room))
+    while (!s->homes[from * s->nhomes].begins)
         from--;
-    while (to < s->nkeys && is_of_series(s, to, series, room))
+    while (to < s->nkeys && !s->homes[to * s->nhomes].begins)
         to++;
-    return make_keys(series, from, to);
-}
-
-static void copy_all(struct tsm_live *l, const struct tsm_shard *s, const struct keys *keys,
-                     size_t n)
-{
-    size_t total = 0;
-    uint64_t hashes[MOST_AHEAD];
-    for (size_t i = 0; i < n; i++) {
-        total += keys[i].to - keys[i].from;
-        hashes[i] = keys[i].hash;
-    }
-    const struct tsm_column **found = tsm_calloc(total * l->ntables, sizeof *found), **at = found;
-    tsm_turn_lock(&s->views->mutex);
-    tsm_turn_take(l->turn);
-    for (size_t i = 0; i < l->ntables && n > 1; i++)
-        tsm_memtable_prefetch(l->tables[i].memtable, hashes, n, s->views->guesses[0]);
-    for (size_t i = 0; i < n; i++) {
-        copy_series(l, s, &keys[i], at);
-        at += (keys[i].to - keys[i].from) * l->ntables;
-    }
-    tsm_turn_give(l->turn);
-    at = found;
-    for (size_t i = 0; i < n; i++) {
-        set_views(l, s->views, &keys[i], at);
-        at += (keys[i].to - keys[i].from) * l->ntables;
-    }
-    pthread_mutex_unlock(&s->views->mutex);
-    tsm_free(found);
-}
-
-/* A key of whose separators any may be the one. */
-static void copy_ambiguous(struct tsm_live *l, const struct tsm_shard *s, size_t key)
-{
-    struct tsm_str k = tsm_shard_key(s, key);
-    const struct tsm_column **found = tsm_calloc(l->ntables, sizeof *found);
-    struct keys keys = {.from = key, .to = key + 1};
-    tsm_turn_lock(&s->views->mutex);
-    tsm_turn_take(l->turn);
-    for (size_t at = find_separator(k, 0); at < k.n; at = find_separator(k, at + 1)) {
-        keys = make_keys(tsm_str(k.p, at), key, key + 1);
-        keys.whole = k;
-        copy_series(l, s, &keys, found);
-    }
-    tsm_turn_give(l->turn);
-    set_views(l, s->views, &keys, found);
-    pthread_mutex_unlock(&s->views->mutex);
-    tsm_free(found);
+    return (struct tsm_live_series){(uint32_t)from, (uint32_t)(to - from)};
 }
 
 /* Copies the series of a key, and, when series are asked for one after the other, some of those
- * behind it. Of two threads that copy a series, the first one sets all its views. */
-static void copy_around(struct tsm_live *l, const struct tsm_shard *s, size_t key)
+ * behind it. */
+const struct tsm_key_view *tsm_live_copy_key(const struct tsm_shard *s, size_t key)
 {
     struct tsm_live_views *v = s->views;
-    struct keys keys[MOST_AHEAD];
-    struct tsm_key_room room = {0};
-    struct tsm_str k = tsm_shard_key_in(s, key, &room);
-    size_t n = 0, at = find_separator(k, 0);
-    if (find_separator(k, at + 1) < k.n) {
-        tsm_key_room_release(&room);
-        copy_ambiguous(l, s, key);
-        return;
-    }
-    size_t ahead = key == v->next && v->ahead ? 2 * v->ahead : 1;
-    v->ahead = ahead = ahead < MOST_AHEAD && !v->eager ? ahead : MOST_AHEAD;
-    keys[n++] = find_series(s, key, at, &room);
-    size_t next = keys->to;
-    for (size_t i = 1; i < ahead; i++) {
-        const struct tsm_extra_key *x = extra_key(s, key + i * (keys->to - keys->from));
-        for (size_t byte = 0; x && byte < x->series.n + LINE; byte += LINE)
-            __builtin_prefetch(x->series.p + (byte < x->series.n ? byte : x->series.n));
-    }
-    while (n < ahead && next < s->nkeys) {
-        k = tsm_shard_key_in(s, next, &room);
-        at = find_separator(k, 0);
-        if (find_separator(k, at + 1) < k.n || view_of(v, next))
-            break;
-        keys[n] = find_series(s, next, at, &room);
-        next = keys[n++].to;
-    }
-    tsm_key_room_release(&room);
-    copy_all(l, s, keys, n);
-    v->next = next;
+    if (!s->nhomes)
+        return &nothing;
+    TSM_ASSERT(tsm_live_slot(v, key) != SIZE_MAX);
+    struct tsm_live_series all[TSM_LIVE_SERIES] = {series_of(s, key)};
+    size_t n = 1, ahead = all->first == v->next && v->ahead ? 2 * v->ahead : 1;
+    v->ahead = ahead = ahead < TSM_LIVE_SERIES ? ahead : TSM_LIVE_SERIES;
+    for (size_t next = all->first + all->nkeys;
+         n < ahead && next < s->nkeys && next - all->first < TURN_KEYS; next += all[n++].nkeys)
+        all[n] = series_of(s, next);
+    n = copy_series(s, all, n);
+    v->next = all[n - 1].first + all[n - 1].nkeys;
+    return tsm_live_copied(s, key);
 }
 
 int tsm_live_check(const struct tsm_shard *s, struct tsm_err *err)
@@ -317,28 +291,6 @@ int tsm_live_check(const struct tsm_shard *s, struct tsm_err *err)
     return tsm_err_set(err, TSM_ELIMIT,
                        "the query took too long: memory is needed that holds what it reads, which "
                        "is in files by now (the server's --memory)");
-}
-
-const struct tsm_key_view *tsm_live_view(const struct tsm_shard *s, size_t key)
-{
-    struct tsm_live_views *all = s->views;
-    const struct tsm_key_view *v = view_of(all, key);
-    if (v)
-        return v;
-    copy_around(s->live, s, key);
-    return view_of(all, key);
-}
-
-/* A single prefetch stalls on its TLB miss, whereas those of a burst overlap. */
-void tsm_live_warm(const struct tsm_shard *s, size_t key)
-{
-    if (!s->views->eager || key % BURST)
-        return;
-    for (size_t k = key; k < key + BURST && k < s->nkeys; k++) {
-        const struct tsm_key_view *v = view_of(s->views, k);
-        for (size_t i = 0; v && i < v->n; i++)
-            __builtin_prefetch(v->columns[i]->tail);
-    }
 }
 
 bool tsm_live_is_empty(const struct tsm_shard *s)

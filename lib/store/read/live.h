@@ -4,8 +4,8 @@
  *
  * tsm_engine_read_shard() opens a shard together with its memtables. The first time somebody reads
  * a key of a series, the columns of all its keys are copied, without their values. So a row is
- * visible as a whole or not at all. A query first drops the keys of the fields that it does not
- * read, with tsm_choice_project().
+ * visible as a whole or not at all. A query first names the keys that it reads, with
+ * tsm_live_project(). The list of the keys knows where their columns are, so nothing is searched.
  *
  * Writes made between opening the shard and first reading the series are visible. One exception: a
  * write that adds a new field to the series hides itself and all later ones.
@@ -29,7 +29,7 @@
  * late part is newer than the rest. */
 struct tsm_key_view {
     size_t n;
-    const struct tsm_column *columns[];
+    struct tsm_column columns[];
 };
 
 /* A key without a place in a file. */
@@ -45,19 +45,32 @@ struct tsm_live_table {
     uint32_t limit; /* columns with this number or a larger one are newer than the reader */
 };
 
-enum { TSM_LIVE_GUESSES = 32 };
+enum { TSM_VIEW_PAGE = 256 }; /* keys */
+
+struct tsm_view_page {
+    _Atomic(const struct tsm_key_view *) views[TSM_VIEW_PAGE]; /* NULL: not copied yet */
+};
 
 /* What has been copied for the keys of a shard, by their numbers. */
 struct tsm_live_views {
-    pthread_mutex_t mutex; /* for the members below */
-    struct tsm_arena arena;
-    /* The views by key, in pages that are made when they are needed: most queries read few keys. */
+    /* The views by slot, in pages that are made on demand: most queries read few keys. */
     _Atomic(struct tsm_view_page *) *pages;
-    uint32_t guesses[TSM_LIVE_GUESSES]; /* the columns that the last series' first keys had */
+    /* For each 64 keys: which ones are read, and so have a slot. NULL: key i has slot i. */
+    struct tsm_read_keys {
+        uint64_t bits;
+        size_t slot; /* of the first one */
+    } * wanted;
+    struct tsm_shard *glance; /* see tsm_live_glance(); or NULL */
+    bool is_glance;
+    char apart[64];        /* all threads read what is above, and write what is below */
+    pthread_mutex_t mutex; /* for the next three members */
+    struct tsm_arena arena;
+    char *unused; /* the rest of a large piece of the arena */
+    size_t nunused;
+    struct tsm_arena sides; /* under the fair lock */
     /* Hints, which need no mutex: */
     atomic_size_t next;  /* the key after the last one that was copied */
     atomic_size_t ahead; /* number of series to copy together with the next one */
-    bool eager;          /* all keys are likely to be read, so many series are copied at a time */
 };
 
 struct tsm_live_views *tsm_live_views_new(size_t nkeys);
@@ -85,9 +98,62 @@ bool tsm_live_is_empty(const struct tsm_shard *s);
 /* TSM_ELIMIT when the reader has to give up. */
 int tsm_live_check(const struct tsm_shard *s, struct tsm_err *err);
 
-/* Any thread. The result is valid as long as the shard. */
-const struct tsm_key_view *tsm_live_view(const struct tsm_shard *s, size_t key);
-/* Tells that a key is being scanned, so that the values of the next keys may be prefetched. */
-void tsm_live_warm(const struct tsm_shard *s, size_t key);
+/* From now on, reading a series copies only those of its columns that have one of these n keys.
+ * No other keys may be read. Numbers that no key has are ignored. This must precede all reads. */
+void tsm_live_project(const struct tsm_shard *s, const uint32_t *keys, size_t n);
+
+/* Sets s->views->glance: the same shard, with copies of its own for these keys. There the raw
+ * values of a column have extremes, too (store/read/key_blocks.h). So a series in which no row can
+ * pass a condition needs no copy of its other columns. The two copies may be of different moments,
+ * so rows must be made from s alone. No other thread may be reading s. */
+void tsm_live_glance(const struct tsm_shard *s, const uint32_t *keys, size_t n);
+
+/* Any thread may call the functions below. Views are valid as long as the shard. */
+
+struct tsm_live_series {
+    uint32_t first, nkeys; /* all its keys */
+};
+enum { TSM_LIVE_SERIES = 32 };
+/* A hint that these series, at most TSM_LIVE_SERIES, are read next. Copies the first one, and as
+ * many others as take little time. Their waits for the lock and for memory are shared. */
+void tsm_live_copy(const struct tsm_shard *s, const struct tsm_live_series *series, size_t n);
+const struct tsm_key_view *tsm_live_copy_key(const struct tsm_shard *s, size_t key);
+
+/* SIZE_MAX: the key has none. */
+static inline size_t tsm_live_slot(const struct tsm_live_views *v, size_t key)
+{
+    if (!v->wanted)
+        return key;
+    uint64_t bits = v->wanted[key / 64].bits << (63 - key % 64);
+    return bits >> 63 ? v->wanted[key / 64].slot + (size_t)__builtin_popcountll(bits) - 1
+                      : SIZE_MAX;
+}
+
+/* NULL: the key has not been copied yet. */
+static inline const struct tsm_key_view *tsm_live_copied(const struct tsm_shard *s, size_t key)
+{
+    size_t slot = tsm_live_slot(s->views, key);
+    struct tsm_view_page *page = slot == SIZE_MAX
+                                     ? NULL
+                                     : atomic_load_explicit(&s->views->pages[slot / TSM_VIEW_PAGE],
+                                                            memory_order_acquire);
+    return page ? atomic_load_explicit(&page->views[slot % TSM_VIEW_PAGE], memory_order_acquire)
+                : NULL;
+}
+
+static inline const struct tsm_key_view *tsm_live_view(const struct tsm_shard *s, size_t key)
+{
+    const struct tsm_key_view *v = tsm_live_copied(s, key);
+    return v ? v : tsm_live_copy_key(s, key);
+}
+
+/* As tsm_shard_places(), but a key that only memory has gets none. */
+static inline const struct tsm_place *tsm_stored_places(const struct tsm_shard *s, size_t key,
+                                                        struct tsm_place *single, size_t *n)
+{
+    *n = 0;
+    return s->nhomes && !s->homes[key * s->nhomes].stored ? single
+                                                          : tsm_shard_places(s, key, single, n);
+}
 
 #endif

@@ -106,26 +106,32 @@ static struct measurement *measurement_of(struct tsm_memory_index *x, struct tsm
 /* Mostly a series has the fields of the one before. */
 static const struct tsm_field_group *group_of(struct tsm_memory_index *x,
                                               const struct measurement *m,
-                                              const struct tsm_made_column *made, size_t n)
+                                              const struct tsm_made_column *made, size_t n,
+                                              const struct tsm_field_def *written)
 {
     const struct tsm_field_group *last = m->n ? m->arrivals[m->n - 1].group : NULL;
-    bool same = last && last->n == n;
+    bool same = last && last->n == n && last->position == made->position;
     for (size_t i = 0; same && i < n; i++)
         same = last->fields[i] == made[i].field;
     if (same)
         return last;
     struct tsm_field_group *g = tsm_arena_alloc(&x->arena,
                                                 sizeof *g + n * sizeof(struct tsm_field_def *));
+    g->index = x;
+    g->written = written;
+    g->position = made->position;
     for (g->n = 0; g->n < n; g->n++)
         g->fields[g->n] = made[g->n].field;
     return g;
 }
 
 static void add_arrival(struct tsm_memory_index *x, struct tsm_str series,
-                        const struct tsm_made_column *made, size_t n)
+                        const struct tsm_made_column *made, size_t n,
+                        const struct tsm_field_def *written)
 {
     struct measurement *m = measurement_of(x, series);
-    struct tsm_arrival a = {series.p, (uint32_t)series.n, x->columns, group_of(x, m, made, n)};
+    struct tsm_arrival a = {series.p, (uint32_t)series.n, x->columns,
+                            group_of(x, m, made, n, written), made->series};
     if (m->n == m->cap) {
         m->cap = 2 * m->cap + 1;
         struct tsm_arrival *more = tsm_arena_alloc(&x->arena, m->cap * sizeof *more);
@@ -146,8 +152,9 @@ static bool ends_early(struct tsm_str series)
 
 /* As in a file, the field's name is all that follows the first separator. */
 static void add_early(struct tsm_memory_index *x, struct tsm_str series,
-                      const struct tsm_field_def *written)
+                      const struct tsm_made_column *made)
 {
+    const struct tsm_field_def *written = made->field;
     struct tsm_field_def *field = tsm_arena_alloc(&x->arena, sizeof *field);
     struct tsm_buf key = {0};
     tsm_buf_str(&key, series);
@@ -155,7 +162,8 @@ static void add_early(struct tsm_memory_index *x, struct tsm_str series,
     tsm_buf_str(&key, written->name);
     field->type = written->type;
     tsm_key_split(tsm_arena_str(&x->arena, tsm_buf_view(&key)), &series, &field->name);
-    add_arrival(x, series, &(struct tsm_made_column){.field = field}, 1);
+    add_arrival(x, series, &(struct tsm_made_column){made->series, field, made->position}, 1,
+                written);
     tsm_buf_release(&key);
 }
 
@@ -167,12 +175,12 @@ void tsm_memory_index_add(struct tsm_memory_index *x, const struct tsm_made_colu
         struct tsm_str series = tsm_mem_series_key(made[i].series);
         end = i + 1;
         if (ends_early(series)) {
-            add_early(x, series, made[i].field);
+            add_early(x, series, &made[i]);
             continue;
         }
         while (end < n && made[end].series == made[i].series)
             end++;
-        add_arrival(x, series, made + i, end - i);
+        add_arrival(x, series, made + i, end - i, NULL);
     }
     pthread_mutex_unlock(&x->mutex);
     tsm_account_enter(previous);

@@ -33,7 +33,11 @@ struct tsm_memory_view {
     size_t n;
 };
 
+/* Fields whose columns are side by side in a series' slice. */
 struct tsm_field_group {
+    const struct tsm_memory_index *index; /* of their memtable */
+    uint32_t position;                    /* of the first one in the slice */
+    const struct tsm_field_def *written;  /* of the only column, if its key has another field */
     size_t n;
     const struct tsm_field_def *fields[];
 };
@@ -44,6 +48,7 @@ struct tsm_arrival {
     uint32_t length;
     uint32_t order; /* a sequence number, which is larger for fields that were added later */
     const struct tsm_field_group *group;
+    const struct tsm_mem_series *owner; /* of the columns */
 };
 
 struct tsm_arrivals {

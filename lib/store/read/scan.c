@@ -20,6 +20,7 @@
 #include "codec/block.h"
 #include "store/read/ahead.h"
 #include "store/read/live.h"
+#include "store/read/skim.h"
 #include "store/disk/log.h"
 #include "base/banned.h"
 
@@ -540,7 +541,7 @@ static void start(struct tsm_scan *sc, const struct tsm_shard *s, size_t key, in
 {
     struct tsm_place single;
     size_t n;
-    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
+    const struct tsm_place *p = tsm_stored_places(s, key, &single, &n);
     sc->shard = s;
     sc->tmin = tmin;
     sc->tmax = tmax;
@@ -552,8 +553,6 @@ static void start(struct tsm_scan *sc, const struct tsm_shard *s, size_t key, in
     sc->ahead.next = sc->expected;
     sc->expected = (struct tsm_expected){0};
     const struct tsm_key_view *v = s->live && tmin <= tmax ? tsm_live_view(s, key) : NULL;
-    if (v)
-        tsm_live_warm(s, key);
     size_t want = n + (v ? 2 * v->n : 0), used = 0;
     if (want > sc->capcursors) {
         size_t cap = want > 2 * sc->capcursors ? want : 2 * sc->capcursors;
@@ -563,12 +562,12 @@ static void start(struct tsm_scan *sc, const struct tsm_shard *s, size_t key, in
         sc->capcursors = cap;
     }
     for (size_t i = 0; i < n && tmin <= tmax; i++)
-        if (!(s->live && p[i].file == s->nfiles) && open_cursor(sc, &sc->cursors[used++], p[i]))
+        if (open_cursor(sc, &sc->cursors[used++], p[i]))
             sc->active[sc->nactive++] = &sc->cursors[used - 1];
     for (size_t i = 0; v && i < v->n; i++) {
-        if (open_ordered(sc, &sc->cursors[used++], v->columns[i]))
+        if (open_ordered(sc, &sc->cursors[used++], &v->columns[i]))
             sc->active[sc->nactive++] = &sc->cursors[used - 1];
-        if (v->columns[i]->side && open_late(sc, &sc->cursors[used++], v->columns[i]))
+        if (v->columns[i].side && open_late(sc, &sc->cursors[used++], &v->columns[i]))
             sc->active[sc->nactive++] = &sc->cursors[used - 1];
     }
     for (size_t i = sc->nactive / 2; i-- > 1;)
@@ -652,9 +651,15 @@ static int offer_regular(struct tsm_scan *sc, struct cursor *c, bool *taken, str
     const uint8_t *p;
     size_t len;
     struct tsm_regular values;
-    if (!sc->skim || !sc->skim->regular || sc->encoded || c->head >= c->tail || is_hurt(c) ||
-        (!c->r && c->entry + 1 == c->entries && c->memory->n))
+    if (!sc->skim || !sc->skim->regular || sc->encoded || c->head >= c->tail || is_hurt(c))
         return TSM_OK;
+    if (!c->r && c->entry + 1 == c->entries && c->memory->n) {
+        int rc = tsm_skim_tail(sc->skim, c->memory, (struct tsm_span){c->head, c->tail}, taken,
+                               err);
+        if (*taken)
+            next_block(sc, c);
+        return rc;
+    }
     int rc = c->r ? load(sc, c, &p, &len, err) : TSM_OK;
     if (rc) {
         *taken = true;

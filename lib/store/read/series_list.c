@@ -41,6 +41,7 @@ void tsm_series_list_free(struct tsm_series_list *l)
         tsm_free(l->first);
     }
     tsm_free(l->extras);
+    tsm_free(l->homes);
     tsm_free(l->series);
     tsm_free(l->periods);
     tsm_postings_free(l->postings);
@@ -58,6 +59,8 @@ struct tsm_shard tsm_series_list_shard(const struct tsm_series_list *l, const st
     out.places = l->places;
     out.first = l->first;
     out.extras = l->extras;
+    out.homes = l->homes;
+    out.nhomes = l->nhomes;
     out.views = NULL;
     return out;
 }
@@ -176,7 +179,8 @@ void tsm_series_list_find_periods(struct tsm_series_list *l, const struct tsm_sh
 
 struct field {
     const struct tsm_field_def *def;
-    uint32_t order;
+    uint32_t arrival; /* among those of the series */
+    uint32_t table, position;
 };
 
 struct merge {
@@ -186,7 +190,7 @@ struct merge {
     uint32_t *moved;        /* per old series: its new number */
     struct tsm_series_list *l;
     uint32_t nplaces;
-    struct field *fields; /* of the series that is being added: ascending, each once */
+    struct field *fields; /* of the series that is being added: by name, then by arrival */
     size_t nfields, capfields;
     const struct tsm_field_group *group; /* they are just these; or NULL */
     struct tsm_buf bound;
@@ -197,25 +201,36 @@ static int by_name(const void *x, const void *y)
 {
     const struct field *a = x, *b = y;
     int c = tsm_str_cmp(a->def->name, b->def->name);
-    return c ? c : (a->order > b->order) - (a->order < b->order);
+    return c ? c : (a->arrival > b->arrival) - (a->arrival < b->arrival);
 }
 
 static void sort_fields(struct merge *m, const struct tsm_arrival *a, size_t n)
 {
-    size_t all = 0;
     if (n == 1 && m->group == a->group)
         return;
     m->group = n == 1 ? a->group : NULL;
-    for (; n--; a++)
-        for (size_t i = 0; i < a->group->n; i++) {
-            TSM_GROW(m->fields, all + 1, m->capfields);
-            m->fields[all++] = (struct field){a->group->fields[i], a->order};
-        }
-    tsm_sort(m->fields, all, sizeof *m->fields, by_name);
     m->nfields = 0;
-    for (size_t i = 0; i < all; i++)
-        if (i == 0 || !tsm_str_eq(m->fields[i].def->name, m->fields[i - 1].def->name))
-            m->fields[m->nfields++] = m->fields[i];
+    for (uint32_t k = 0; k < n; k++) {
+        const struct tsm_field_group *g = a[k].group;
+        uint32_t table = 0;
+        while (tsm_live_memory(&m->shard)->parts[table].index != g->index)
+            table++;
+        TSM_GROW(m->fields, m->nfields + g->n, m->capfields);
+        for (uint32_t i = 0; i < g->n; i++)
+            m->fields[m->nfields++] = (struct field){g->fields[i], k, table, g->position + i};
+    }
+    tsm_sort(m->fields, m->nfields, sizeof *m->fields, by_name);
+}
+
+/* Appends a key, without places yet. Returns its homes, which are empty. */
+static struct tsm_key_home *begin_key(struct merge *m)
+{
+    struct tsm_series_list *l = m->l;
+    struct tsm_key_home *homes = l->homes + l->nkeys * l->nhomes;
+    for (size_t i = 0; i < l->nhomes; i++)
+        homes[i] = (struct tsm_key_home){0};
+    l->first[l->nkeys++] = m->nplaces;
+    return homes;
 }
 
 static void copy_keys(struct merge *m, uint32_t from, uint32_t to)
@@ -223,7 +238,11 @@ static void copy_keys(struct merge *m, uint32_t from, uint32_t to)
     const struct tsm_series_list *old = m->old;
     struct tsm_series_list *l = m->l;
     for (; from < to; from++) {
-        l->first[l->nkeys++] = m->nplaces;
+        struct tsm_key_home *homes = begin_key(m);
+        homes->stored = true;
+        for (size_t i = 0; i < old->nhomes; i++)
+            homes[i] = old->homes[from * old->nhomes + i];
+        homes->begins = false;
         if (!old->places)
             l->places[m->nplaces++] = (struct tsm_place){0, from};
         else
@@ -238,6 +257,7 @@ static void end_series(struct tsm_series_list *l, size_t first, uint32_t length,
 {
     if (l->periods)
         l->periods[l->nseries] = period;
+    l->homes[first * l->nhomes].begins = true;
     l->series[l->nseries++] = (struct tsm_shard_series){(uint32_t)first,
                                                         (uint32_t)(l->nkeys - first), length};
 }
@@ -280,10 +300,31 @@ static size_t seek(struct merge *m, struct tsm_str series)
     return from;
 }
 
-/* Merges m->fields with the old keys [key, end) of the series. */
-static void merge_keys(struct merge *m, struct tsm_str series, uint32_t key, uint32_t end)
+/* Gives the last key the columns of m->fields[f], and of the next fields with its name. Returns the
+ * field behind those. Separators in names can give two series one key: the longer series counts. */
+static size_t add_homes(struct merge *m, const struct tsm_arrival *a, size_t f, enum tsm_type type)
+{
+    struct tsm_key_home *homes = m->l->homes + (m->l->nkeys - 1) * m->l->nhomes;
+    struct tsm_str name = m->fields[f].def->name;
+    homes->type = (uint8_t)type;
+    do {
+        const struct field *x = &m->fields[f++];
+        const struct tsm_mem_series *owner = a[x->arrival].owner, *other = homes[x->table].series;
+        const struct tsm_field_def *written = a[x->arrival].group->written;
+        if (x->def->type != type || (other && other->raw.n > owner->raw.n))
+            continue;
+        homes[x->table].series = owner;
+        homes[x->table].field = written ? written : x->def;
+        homes[x->table].position = x->position;
+    } while (f < m->nfields && tsm_str_eq(m->fields[f].def->name, name));
+    return f;
+}
+
+/* Merges m->fields, which the arrivals from `a` on have, with the series' old keys [key, end). */
+static void merge_keys(struct merge *m, const struct tsm_arrival *a, uint32_t key, uint32_t end)
 {
     struct tsm_series_list *l = m->l;
+    struct tsm_str series = tsm_arrival_series(a);
     for (size_t f = 0; f < m->nfields;) {
         const struct tsm_field_def *def = m->fields[f].def;
         int c = key < end ? tsm_str_cmp(tsm_shard_key_field(&m->shard, key, series.n), def->name)
@@ -292,18 +333,20 @@ static void merge_keys(struct merge *m, struct tsm_str series, uint32_t key, uin
             copy_keys(m, key, key + 1);
             key++;
         } else {
-            l->first[l->nkeys++] = m->nplaces;
+            begin_key(m);
             l->places[m->nplaces++] = (struct tsm_place){(uint32_t)m->shard.nfiles,
                                                          (uint32_t)l->nextras};
             l->extras[l->nextras++] = (struct tsm_extra_key){series, def};
         }
-        f += c >= 0;
+        if (c >= 0)
+            f = add_homes(m, a, f, c ? def->type : tsm_shard_key_type(&m->shard, key - 1));
     }
     copy_keys(m, key, end);
 }
 
-static void add_series(struct merge *m, struct tsm_str series)
+static void add_series(struct merge *m, const struct tsm_arrival *a)
 {
+    struct tsm_str series = tsm_arrival_series(a);
     struct tsm_series_list *l = m->l;
     struct tsm_shard_series x = {0};
     copy_series(m, seek(m, series));
@@ -314,7 +357,7 @@ static void add_series(struct merge *m, struct tsm_str series)
         l->positions[m->old->nseries + l->nseries - m->at] = (uint32_t)l->nseries;
     }
     size_t first = l->nkeys;
-    merge_keys(m, series, x.first, x.first + x.nkeys);
+    merge_keys(m, a, x.first, x.first + x.nkeys);
     end_series(l, first, (uint32_t)series.n, TSM_ALWAYS);
 }
 
@@ -326,15 +369,17 @@ static void resize(struct tsm_series_list *l, size_t nseries, size_t nkeys, size
     if (periods)
         l->periods = tsm_realloc_array(l->periods, nseries + 1, sizeof *l->periods);
     l->first = tsm_realloc_array(l->first, nkeys + 1, sizeof *l->first);
+    l->homes = tsm_realloc_array(l->homes, nkeys * l->nhomes + 1, sizeof *l->homes);
     l->places = tsm_realloc_array(l->places, nplaces + 1, sizeof *l->places);
     l->extras = tsm_realloc_array(l->extras, nextras + 1, sizeof *l->extras);
 }
 
 /* Has room for the case that all fresh keys are new. */
 static struct tsm_series_list *successor(const struct tsm_series_list *old,
-                                         const struct tsm_arrivals *fresh)
+                                         const struct tsm_arrivals *fresh, size_t ntables)
 {
     struct tsm_series_list *l = new_list(old->account, old->covered);
+    l->nhomes = ntables > old->nhomes ? ntables : old->nhomes;
     size_t nkeys = 0, more = 0;
     for (size_t i = 0; i < old->nseries; i++)
         nkeys += old->series[i].nkeys;
@@ -368,7 +413,7 @@ static void check_order(struct tsm_series_list *l, const struct tsm_shard *s, si
 static struct tsm_series_list *merged(const struct tsm_series_list *old, const struct tsm_shard *s,
                                       struct tsm_arrivals *fresh)
 {
-    struct tsm_series_list *l = successor(old, fresh);
+    struct tsm_series_list *l = successor(old, fresh, tsm_live_memory(s)->n);
     struct merge m = {.old = old, .shard = tsm_series_list_shard(old, s), .l = l};
     m.moved = tsm_realloc_array(NULL, old->nseries + 1, sizeof *m.moved);
     tsm_arrivals_sort(fresh);
@@ -378,7 +423,7 @@ static struct tsm_series_list *merged(const struct tsm_series_list *old, const s
              end < fresh->n && tsm_str_eq(tsm_arrival_series(&fresh->items[end]), series);)
             end++;
         sort_fields(&m, &fresh->items[i], end - i);
-        add_series(&m, series);
+        add_series(&m, &fresh->items[i]);
     }
     copy_series(&m, old->nseries);
     l->first[l->nkeys] = m.nplaces;
@@ -393,8 +438,7 @@ static struct tsm_series_list *merged(const struct tsm_series_list *old, const s
     return l;
 }
 
-/* A file's own numbers do not do beside memory: store/read/live.c looks at the keys around a
- * series, which have not been checked. */
+/* A file's own numbers do not do beside memory: there would be a view for each of its keys. */
 void tsm_series_list_add(struct tsm_series_list **l, const struct tsm_shard *s,
                          struct tsm_arrivals *fresh)
 {

@@ -14,12 +14,14 @@
 struct tsm_series_list {
     atomic_uint shares;
     struct tsm_account *account; /* a cached list's memory account; NULL uses the thread's */
-    /* The next five members locate each selected key in the shard's files or memtables. */
+    /* The next seven members locate each selected key in the shard's files or memtables. */
     size_t nkeys;
     struct tsm_place *places;
     uint32_t *first;
     struct tsm_extra_key *extras;
     size_t nextras;
+    struct tsm_key_home *homes;
+    size_t nhomes;
     bool borrowed; /* True if the list does not own `places` and `first`. */
 
     struct tsm_shard_series *series; /* the series, in the order of their keys */

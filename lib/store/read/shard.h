@@ -21,6 +21,16 @@ struct tsm_place {
     uint32_t file, position;
 };
 
+/* Where a key is in a memtable. The last three members are only set for the first memtable. */
+struct tsm_key_home {
+    const struct tsm_mem_series *series; /* NULL: it has no column of the key's type */
+    const struct tsm_field_def *field;   /* of that column */
+    uint32_t position;                   /* as in struct tsm_made_column */
+    uint8_t type;                        /* of the key, if any memtable has it */
+    bool begins;                         /* it is the first key of its series */
+    bool stored;                         /* a file has it, too */
+};
+
 /*
  * The keys of a shard are those of all its files and its log. They are numbered [0, nkeys) in
  * ascending order. A file counts as not having a key when its tombstones delete all of it. Use the
@@ -45,6 +55,8 @@ struct tsm_shard {
     struct tsm_place *places;
     uint32_t *first;                       /* where the places of each key begin */
     const struct tsm_extra_key *extras;    /* the keys whose place is in memory */
+    const struct tsm_key_home *homes;      /* nhomes for each key: in the first memtables */
+    size_t nhomes;                         /* 0: memory has none of the keys */
     struct tsm_measurements *measurements; /* store/read/measurement.h */
     struct tsm_key_table *table;           /* that numbers the keys of a daemon's shard, or NULL */
     const struct tsm_damage *damage;       /* may be NULL: no damage is skipped */

@@ -338,6 +338,8 @@ enum tsm_type tsm_shard_key_type(const struct tsm_shard *s, size_t i)
 {
     if (!s->places)
         return tsm_reader_type(s->files[0], i);
+    if (s->nhomes && !s->homes[i * s->nhomes].stored)
+        return (enum tsm_type)s->homes[i * s->nhomes].type;
     const struct tsm_place *p = &s->places[s->first[i + 1] - 1];
     return type_at(s, p->file, p->position);
 }

@@ -369,9 +369,11 @@ int tsm_agg_join(struct tsm_agg_wave *w, struct tsm_err *err)
 {
     size_t ncalls = w->a->ncalls;
     bool any = false;
-    for (size_t c = 0; c < ncalls; c++)
-        for (size_t m = 0; m < w->nmembers && !any && joins(w, c); m++)
-            any = !stays(w, m, c);
+    bool alone = true;
+    for (size_t m = 0; m < w->nmembers && alone; m++)
+        alone = tsm_agg_is_alone(w, &w->members[m]);
+    for (size_t c = 0; c < ncalls && w->nmembers; c++)
+        any |= joins(w, c) && !(alone && stays(w, 0, c));
     if (!any)
         return TSM_OK;
     w->levels = tsm_calloc(w->nmembers * ncalls + 1, sizeof *w->levels);

@@ -187,16 +187,69 @@ void tsm_row_reader_free(struct tsm_row_reader *r)
 /* ---- a series -------------------------------------------------------------------------------- */
 
 /* Applies a hint to the keys that a filter tests; without one, to the first keys of the series. */
-static void warm(const struct tsm_row_reader *r, const struct tsm_unit *u, size_t s,
-                 const struct filter *filter, void (*hint)(const struct tsm_shard *, size_t))
+static void warm(const struct tsm_row_reader *r, const struct tsm_unit *u,
+                 const struct tsm_shard *shard, size_t s, const struct filter *filter,
+                 void (*hint)(const struct tsm_shard *, size_t))
 {
     enum { MOST = 32 };
     size_t n = filter->nfields ? filter->nfields : r->p->nfields;
     for (size_t i = 0; s < u->nseries && i < n && i < MOST; i++) {
         uint32_t key = u->keys[s * r->p->nfields + (filter->nfields ? filter->fields[i] : i)];
         if (key != TSM_NO_KEY)
-            hint(u->shard, key);
+            hint(shard, key);
     }
+}
+
+void tsm_row_reader_glance(const struct tsm_row_reader *r, const struct tsm_unit *u)
+{
+    enum { SHARE = 4 }; /* of the fields that a condition may read */
+    uint32_t *keys = NULL;
+    size_t n = 0, cap = 0, nfields = r->p->nfields;
+    if (!u->nseries || !u->shard->nhomes || u->cached || !u->choice->viewed ||
+        u->shard->views->glance)
+        return;
+    for (size_t s = 0; s < u->nseries; s++) {
+        const struct filter *f = &r->filters[u->series[s].filter];
+        if (!f->demand || f->nfields * SHARE > nfields) {
+            n = 0;
+            break;
+        }
+        TSM_GROW(keys, n + f->nfields, cap);
+        for (size_t i = 0; i < f->nfields; i++)
+            keys[n++] = u->keys[s * nfields + f->fields[i]];
+    }
+    if (n)
+        tsm_live_glance(u->shard, keys, n);
+    tsm_free(keys);
+}
+
+/* The shard in which the blocks that a condition tests are looked at. */
+static const struct tsm_shard *tested_shard(const struct tsm_unit *u)
+{
+    return u->shard->nhomes && u->shard->views->glance ? u->shard->views->glance : u->shard;
+}
+
+static void copy_ahead(const struct tsm_plan *p, const struct tsm_unit *u,
+                       const struct tsm_shard *shard, size_t s, size_t field, bool descending)
+{
+    enum { AHEAD = 23 }; /* series, so that their values can be prefetched */
+    struct tsm_live_series next[TSM_LIVE_SERIES];
+    size_t step = descending ? SIZE_MAX : 1, n = 0;
+    for (size_t i = 0; i < 2 && shard->nhomes && s < u->nseries; i++, s += AHEAD * step) {
+        uint32_t key = u->keys[s * p->nfields + field];
+        if (key == TSM_NO_KEY || tsm_live_copied(shard, key))
+            continue;
+        for (; n < TSM_LIVE_SERIES && s < u->nseries; s += step)
+            next[n++] = (struct tsm_live_series){u->series[s].first, u->series[s].nkeys};
+        tsm_live_copy(shard, next, n);
+        return;
+    }
+}
+
+void tsm_unit_copy_ahead(const struct tsm_plan *p, const struct tsm_unit *u, size_t s, size_t field,
+                         bool descending)
+{
+    copy_ahead(p, u, u->shard, s, field, descending);
 }
 
 void tsm_row_reader_warm(const struct tsm_row_reader *r, const struct tsm_unit *u, size_t s,
@@ -204,14 +257,19 @@ void tsm_row_reader_warm(const struct tsm_row_reader *r, const struct tsm_unit *
 {
     const struct filter *filter = &r->filters[u->series[s].filter];
     size_t near = filter->nfields ? 6 : 3, far = 2 * near;
-    warm(r, u, descending ? s - far : s + far, filter, tsm_key_warm_place);
-    warm(r, u, descending ? s - near : s + near, filter, tsm_key_warm_last);
+    const struct tsm_shard *shard = tested_shard(u);
+    if (r->p->nfields)
+        copy_ahead(r->p, u, shard, s, filter->nfields ? filter->fields[0] : 0, descending);
+    warm(r, u, shard, descending ? s - far : s + far, filter, tsm_key_warm_place);
+    warm(r, u, shard, descending ? s - near : s + near, filter, tsm_key_warm_last);
 }
 
 void tsm_unit_warm_field(const struct tsm_plan *p, const struct tsm_unit *u, size_t s, size_t field,
                          bool descending)
 {
     const size_t step = 4; /* series */
+    if (field == 0)
+        tsm_unit_copy_ahead(p, u, s, field, descending);
     if ((descending ? s : u->nseries - 1 - s) < 4 * step)
         return;
     const uint32_t *key = &u->keys[s * p->nfields + field];
@@ -235,8 +293,8 @@ static void enter_series(struct tsm_row_reader *r, const struct tsm_unit *u, siz
     r->series = s;
     r->range = range;
     if (!again)
-        tsm_filter_spans(r->filters[u->series[s].filter].demand, u->shard, &u->keys[s * p->nfields],
-                         range, &r->spans, &r->failing);
+        tsm_filter_spans(r->filters[u->series[s].filter].demand, tested_shard(u),
+                         &u->keys[s * p->nfields], range, &r->spans, &r->failing);
     for (size_t t = 0; t < p->ntags && r->spans.n; t++) {
         const struct tsm_str *v = &u->values[s * p->ntags + t];
         r->vecs[p->nfields + t] = (struct tsm_cells){
@@ -294,7 +352,7 @@ static int open_wanted(struct tsm_row_reader *r, const struct filter *filter, co
     size_t empty_passes = 1;
     int code = TSM_OK;
     if (r->filter)
-        warm(r, r->unit, r->series, &r->filters[TSM_NO_FILTER], tsm_key_warm_last);
+        warm(r, r->unit, r->unit->shard, r->series, &r->filters[TSM_NO_FILTER], tsm_key_warm_last);
     for (size_t i = 0; i < filter->nfields; i++)
         open_field(r, filter->fields[i], wanted[filter->fields[i]]);
     r->ntested = r->nopen;

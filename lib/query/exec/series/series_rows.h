@@ -30,6 +30,14 @@ int tsm_row_reader_start(struct tsm_row_reader *r, const struct tsm_unit *u, siz
                          const bool *wanted, size_t driver, int64_t tmin, int64_t tmax,
                          struct tsm_err *err);
 
+/* For one who will read all rows of the unit, before any thread begins. Where a condition on few of
+ * the fields may reject whole series, memory is first asked for these alone (tsm_live_glance()). */
+void tsm_row_reader_glance(const struct tsm_row_reader *r, const struct tsm_unit *u);
+
+/* A hint that a field of series s is read now, and then those after it or before it. What
+ * memory has of them is copied in this order, many at a time. */
+void tsm_unit_copy_ahead(const struct tsm_plan *p, const struct tsm_unit *u, size_t s, size_t field,
+                         bool descending);
 /* A hint that the series after s, or before it, are read next. Their keys are scattered over the
  * index, so each would wait for memory. */
 void tsm_row_reader_warm(const struct tsm_row_reader *r, const struct tsm_unit *u, size_t s,

@@ -72,6 +72,12 @@ struct tsm_agg_wave {
     size_t per; /* series per task */
     struct tsm_agg_task *tasks;
     size_t ntasks;
+    struct tsm_agg_chain { /* per call that leads: what it and the next calls have in common */
+        bool batches;      /* some fold or keep values */
+        bool folds;        /* all fold */
+        bool counts;       /* the index and the headers of blocks are enough, without a filter */
+        bool skims;        /* summaries may be used, without a filter */
+    } * chains;
     int64_t base; /* start of the first interval, for dense arrays */
     size_t nwindows;
     struct tsm_interval_bounds
@@ -179,12 +185,18 @@ struct tsm_agg_part tsm_agg_part(const struct tsm_agg_wave *w, const struct tsm_
 bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int64_t *tmax);
 /* The same at a glance, from the ranges of whole files. It may be much wider. */
 struct tsm_agg_span tsm_agg_rough_range(const struct tsm_agg_wave *w, size_t call);
+struct tsm_agg_slots { /* of the block that was looked at last; most series have the same times */
+    bool known;
+    struct tsm_agg_span times, slots;
+};
 /* For min() and max(): whether the summaries show that a key of m has nothing better than the
  * points in d. */
 bool tsm_agg_is_outdone(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, uint32_t key,
-                        const struct tsm_agg_call *c, const struct tsm_agg_dense *d);
-/* Is called for each series that is read, and has the processor load the index of a later one. */
+                        const struct tsm_agg_call *c, const struct tsm_agg_dense *d,
+                        struct tsm_agg_slots *last);
+/* Is called for each series that is read, after `done` others, and has the processor load the index
+ * of later ones. */
 void tsm_agg_warm(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, size_t series,
-                  size_t field);
+                  size_t field, size_t done);
 
 #endif

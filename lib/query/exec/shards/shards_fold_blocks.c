@@ -17,6 +17,7 @@
 #include "query/exec/aggregate/top_k.h"
 #include "query/expr/rank.h"
 #include "store/read/key_facts.h"
+#include "store/read/skim.h"
 
 #include "base/alloc.h"
 #include "base/parallel.h"
@@ -25,6 +26,14 @@
 #include "base/banned.h"
 
 /* ---- one series ------------------------------------------------------------------------------ */
+
+/* A stretch of time whose values go to one point. */
+struct piece {
+    struct tsm_window window; /* the time of the point, and the end of the piece */
+    size_t slot;              /* among the intervals of the wave, for dense arrays */
+    size_t number;            /* in the table of borders */
+    bool left_out;            /* by the filter */
+};
 
 struct worker {
     struct tsm_agg_wave *w;
@@ -39,10 +48,12 @@ struct worker {
     bool by_table;                /* the borders of the wave filter these values */
     struct tsm_agg_top_k *top_ks; /* per call */
     size_t series;                /* its number in the wave */
+    size_t done;                  /* series of the task before it */
     unsigned thread;
     size_t contests, outdone; /* keys of the task: see is_outdone() */
-    size_t uncounted;         /* values: see count_skimmed() */
-    struct tsm_window recent; /* of the last summary, if all intervals have one length */
+    struct tsm_agg_slots slots;
+    size_t uncounted;    /* values: see count_skimmed() */
+    struct piece recent; /* the last one that was computed, if all intervals have one length */
     struct tsm_err *err;
 };
 
@@ -84,14 +95,6 @@ static size_t run_end(const int64_t *t, size_t i, size_t n, int64_t end)
     return hi;
 }
 
-/* A stretch of time whose values go to one point. */
-struct piece {
-    struct tsm_window window; /* the time of the point, and the end of the piece */
-    size_t slot;              /* among the intervals of the wave, for dense arrays */
-    size_t number;            /* in the table of borders */
-    bool left_out;            /* by the filter */
-};
-
 static inline struct piece piece_in_table(const struct worker *k, size_t number)
 {
     const struct tsm_interval_bounds *b = &k->w->borders;
@@ -101,20 +104,23 @@ static inline struct piece piece_in_table(const struct worker *k, size_t number)
     return (struct piece){{b->times[p.slot], p.end}, p.slot, number, k->by_table && !p.passes};
 }
 
-static inline struct piece piece_at(const struct worker *k, int64_t t)
+static inline struct piece piece_at(struct worker *k, int64_t t)
 {
     const struct tsm_compiled *c = k->w->a->r->c;
+    if (t >= k->recent.window.start && t < k->recent.window.end)
+        return k->recent;
     if (k->w->borders.pieces)
         return piece_in_table(k, tsm_interval_bounds_find(&k->w->borders, t));
-    bool known = t >= k->recent.start && t < k->recent.end;
-    struct piece p = {.window = known ? k->recent : tsm_window_at(c, t)};
+    struct piece p = {.window = tsm_window_at(c, t)};
     if (c->interval && k->w->nwindows != SIZE_MAX) /* the difference may not fit int64_t */
         p.slot = ((uint64_t)t - (uint64_t)k->w->base) / (uint64_t)c->interval;
+    if (!tsm_windows_vary(c))
+        k->recent = p;
     return p;
 }
 
 /* The same for a time behind the piece p. Mostly it is in the next one. */
-static inline struct piece piece_after(const struct worker *k, const struct piece *p, int64_t t)
+static inline struct piece piece_after(struct worker *k, const struct piece *p, int64_t t)
 {
     const struct tsm_interval_bounds *b = &k->w->borders;
     const struct tsm_compiled *c = k->w->a->r->c;
@@ -320,7 +326,7 @@ static int feed_regular(void *ctx, const struct tsm_regular *r, bool *taken, str
  * use the summary. */
 static bool is_summary_enough(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_summary *s)
 {
-    const struct worker *k = ctx;
+    struct worker *k = ctx;
     const struct tsm_agg *a = k->w->a;
     if (k->w->rank)
         return tsm_rank_skips(k->w->rank, s);
@@ -349,8 +355,6 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
     if (best || k->w->rank)
         return code;
     struct piece piece = piece_at(k, tmin);
-    if (!tsm_windows_vary(a->r->c))
-        k->recent = piece.window;
     for (uint32_t c = k->first; c != UINT32_MAX && !piece.left_out && !code; c = k->w->next[c]) {
         struct tsm_partial *p = NULL;
         bool fresh = false;
@@ -362,20 +366,12 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
     return code;
 }
 
-static bool all_fold(const struct tsm_agg_wave *w, uint32_t first)
-{
-    for (uint32_t c = first; c != UINT32_MAX; c = w->next[c])
-        if (w->a->calls[c].method != TSM_AGG_FOLD)
-            return false;
-    return true;
-}
-
 /* Prepares for the values of a series that the call `first` and those after it read. */
 static void begin_reading(struct worker *k, const struct tsm_unit *u, size_t s, uint32_t first)
 {
     k->first = first;
     k->by_table = k->w->borders.filters && u->series[s].filter != TSM_NO_FILTER &&
-                  all_fold(k->w, first);
+                  k->w->chains[first].folds;
 }
 
 /* Whether these values have to be aligned with other fields. */
@@ -392,12 +388,8 @@ static bool may_skim(const struct worker *k, const struct tsm_unit *u, size_t s)
     uint32_t first = k->first;
     const struct tsm_agg_call *calls = w->a->calls;
     uint32_t key = u->keys[s * w->a->r->plan->nfields + calls[first].field];
-    if (reads_rows(k, u, s) || tsm_shard_key_type(u->shard, key) != calls[first].type ||
-        !tsm_strategy_allows(w->a->r, TSM_USE_BLOCK_SUMMARIES))
-        return false;
-    if (calls[first].best || w->rank)
-        return w->next[first] == UINT32_MAX && tsm_type_is_number(calls[first].type);
-    return all_fold(w, first);
+    return w->chains[first].skims && !reads_rows(k, u, s) &&
+           tsm_shard_key_type(u->shard, key) == calls[first].type;
 }
 
 static int for_each_batch(struct worker *k, const struct tsm_unit *u, size_t s, size_t field,
@@ -589,14 +581,7 @@ static int add_ends(struct worker *k, const struct tsm_agg_member *m, size_t s, 
 static bool only_counts(const struct tsm_agg_wave *w, const struct tsm_unit *u, size_t s,
                         uint32_t first)
 {
-    const struct tsm_agg *a = w->a;
-    if (!tsm_strategy_allows(a->r, TSM_USE_INDEX_COUNT) || u->series[s].filter != TSM_NO_FILTER)
-        return false;
-    for (uint32_t c = first; c != UINT32_MAX; c = w->next[c])
-        if (tsm_function_row(a->calls[c].fn)->accumulator != TSM_ACC_COUNT ||
-            a->calls[c].method != TSM_AGG_FOLD)
-            return false;
-    return true;
+    return w->chains[first].counts && u->series[s].filter == TSM_NO_FILTER;
 }
 
 static int count_only(struct worker *k, const struct tsm_unit *u, size_t s, size_t field)
@@ -616,14 +601,6 @@ static int count_only(struct worker *k, const struct tsm_unit *u, size_t s, size
     return code;
 }
 
-static bool needs_batches(const struct tsm_agg_wave *w, uint32_t first)
-{
-    for (uint32_t c = first; c != UINT32_MAX; c = w->next[c])
-        if (w->a->calls[c].method == TSM_AGG_FOLD || w->a->calls[c].method == TSM_AGG_VALUES)
-            return true;
-    return false;
-}
-
 /* Among many series, few have an interval's extreme. The search ends if it seldom pays. */
 static bool is_outdone(struct worker *k, const struct tsm_agg_member *m, uint32_t key)
 {
@@ -635,7 +612,7 @@ static bool is_outdone(struct worker *k, const struct tsm_agg_member *m, uint32_
         return false;
     k->contests++;
     for (uint32_t c = k->first; c != UINT32_MAX; c = k->w->next[c])
-        if (!tsm_agg_is_outdone(k->w, m, key, &a->calls[c], &k->dense[c]))
+        if (!tsm_agg_is_outdone(k->w, m, key, &a->calls[c], &k->dense[c], &k->slots))
             return false;
     k->outdone++;
     return tsm_strategy_note(a->r, TSM_USE_SERIES_PRUNING, true);
@@ -650,13 +627,15 @@ static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t 
         k->starts[c] = k->task->states[c].n;
     for (size_t c = 0; c < a->ncalls && !code; c++) {
         size_t field = a->calls[c].field;
-        if (a->calls[c].method == TSM_AGG_NONE ||
-            u->keys[s * a->r->plan->nfields + field] == TSM_NO_KEY)
+        uint32_t key = a->calls[c].method == TSM_AGG_NONE
+                           ? TSM_NO_KEY
+                           : u->keys[s * a->r->plan->nfields + field];
+        if (key == TSM_NO_KEY)
             continue;
-        tsm_agg_warm(k->w, m, s, field);
+        tsm_agg_warm(k->w, m, s, field, k->done);
         if (a->calls[c].method == TSM_AGG_ENDS)
             code = add_ends(k, m, s, c);
-        if (code || !k->w->leads[c] || !needs_batches(k->w, (uint32_t)c))
+        if (code || !k->w->chains[c].batches)
             continue;
         begin_reading(k, u, s, (uint32_t)c);
         if (only_counts(k->w, u, s, k->first)) {
@@ -665,11 +644,18 @@ static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t 
             continue;
         }
         bool skims = may_skim(k, u, s);
-        if (skims && is_outdone(k, m, u->keys[s * a->r->plan->nfields + field]))
+        if (skims && is_outdone(k, m, key))
             continue;
         struct tsm_agg_span read = tsm_agg_span_of(a, &a->calls[c], m->group);
         struct tsm_skim skim = {feed_summary, is_summary_enough, k,
                                 a->calls[c].method == TSM_AGG_FOLD ? feed_regular : NULL};
+        if (skims && !k->w->uncut) {
+            struct tsm_span left = {read.min, read.max};
+            code = tsm_skim_key(&skim, u->shard, key, &left, k->err);
+            if (code || left.tmin > left.tmax)
+                continue;
+            read.min = left.tmin;
+        }
         tsm_scan_skim(k->cursor->scan, skims ? &skim : NULL);
         if (a->r->c->descending)
             code = add_all_beyond(k, u, s);
@@ -751,6 +737,9 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
     k.starts = tsm_calloc(a->ncalls, sizeof *k.starts);
     k.top_ks = tsm_calloc(a->ncalls, sizeof *k.top_ks);
     int code = make_dense(&k, 0);
+    for (size_t c = 0; c < a->ncalls && !code && !task->dense; c++)
+        if (a->calls[c].method == TSM_AGG_FOLD) /* most series have a point or more */
+            code = make_room(&k, &a->calls[c], &task->states[c], to - from);
     for (size_t i = from; i < to && !code; i++) {
         while (i >= w->members[m].base + w->members[m].n) {
             m++;
@@ -758,6 +747,7 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
         }
         const struct tsm_agg_member *mb = &w->members[m];
         k.series = i;
+        k.done = i - from;
         if (!code)
             code = read_series(&k, mb, mb->from + (i - mb->base));
         if (!code)
@@ -788,7 +778,7 @@ static int prefetch_field(void *ctx, const struct tsm_prefetch_span *span, size_
     int code = TSM_OK;
     for (uint32_t c = 0; c < w->a->ncalls && !code; c++) {
         const struct tsm_agg_call *call = &w->a->calls[c];
-        if (!w->leads[c] || !needs_batches(w, c))
+        if (!w->chains[c].batches)
             continue;
         size_t s = span->from;
         while (s < span->to && u->keys[s * p->nfields + call->field] == TSM_NO_KEY)

@@ -66,10 +66,10 @@ static size_t slice_values(const struct tsm_run *r, size_t ngroups)
 
 bool tsm_agg_is_long(struct tsm_agg *a, uint32_t group)
 {
-    struct tsm_agg_wave w = {.a = a};
-    size_t values = 0;
     if (a->r->plan->groups[group].nsets < 2)
         return false;
+    struct tsm_agg_wave w = {.a = a};
+    size_t values = 0;
     for (size_t c = 0; c < a->ncalls; c++)
         if (a->calls[c].method == TSM_AGG_VALUES && !a->r->c->interval &&
             a->calls[c].fn != TSM_FN_RAW)

@@ -64,21 +64,34 @@ size_t tsm_agg_estimate(const struct tsm_agg *a, uint32_t group)
     return n;
 }
 
-void tsm_agg_warm(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, size_t series,
-                  size_t field)
+/* Applies a hint to a field of n series, from series s on in steps of `step`, modulo 2^64. */
+static inline void hint_each(const struct tsm_plan *p, const struct tsm_unit *u, size_t field,
+                             size_t s, size_t step, size_t n,
+                             void (*hint)(const struct tsm_shard *, size_t))
 {
-    enum { AHEAD = 8, CACHED = 1024 }; /* series */
+    for (; n-- && s < u->nseries; s += step)
+        if (u->keys[s * p->nfields + field] != TSM_NO_KEY)
+            hint(u->shard, u->keys[s * p->nfields + field]);
+}
+
+/* A single prefetch stalls on its TLB miss, whereas those of a burst overlap. */
+void tsm_agg_warm(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, size_t series,
+                  size_t field, size_t done)
+{
+    enum { AHEAD = 8, CACHED = 1024, MANY_CALLS = 4 }; /* series, series, calls */
+    const struct tsm_plan *p = w->a->r->plan;
     const struct tsm_unit *u = m->unit;
-    size_t s = w->a->r->c->descending && m->n == 1 ? series - AHEAD : series + AHEAD;
-    if (u->nseries < CACHED || s >= u->nseries)
+    bool descending = w->a->r->c->descending && m->n == 1;
+    size_t step = descending ? SIZE_MAX : 1, n = w->a->ncalls < MANY_CALLS ? AHEAD : 1;
+    if (n > 1 && done % AHEAD)
         return;
-    uint32_t key = u->keys[s * w->a->r->plan->nfields + field];
-    if (key != TSM_NO_KEY)
-        tsm_key_warm_last(u->shard, key);
-    s += s - series; /* twice as far ahead */
-    key = s < u->nseries ? u->keys[s * w->a->r->plan->nfields + field] : TSM_NO_KEY;
-    if (key != TSM_NO_KEY)
-        tsm_key_warm_place(u->shard, key);
+    if (u->shard->nhomes)
+        tsm_unit_copy_ahead(p, u, series, field, descending);
+    if (u->nseries < CACHED)
+        return;
+    size_t from = done ? AHEAD : 0, count = AHEAD + n - from;
+    hint_each(p, u, field, series + from * step, step, count, tsm_key_warm_last);
+    hint_each(p, u, field, series + 2 * step * AHEAD, step, n, tsm_key_warm_place);
 }
 
 bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int64_t *tmax)
@@ -93,7 +106,10 @@ bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int
             uint32_t key =
                 mb->unit->keys[(size_t)(mb->from + s) * w->a->r->plan->nfields + c->field];
             int64_t lo, hi;
-            tsm_agg_warm(w, mb, mb->from + s, c->field);
+            if (mb->unit->shard->nfiles)
+                tsm_agg_warm(w, mb, mb->from + s, c->field, mb->base + s);
+            else /* the values are not needed yet */
+                tsm_unit_copy_ahead(w->a->r->plan, mb->unit, mb->from + s, c->field, false);
             if (key == TSM_NO_KEY)
                 continue;
             tsm_key_range(mb->unit->shard, key, &lo, &hi);
@@ -299,6 +315,7 @@ struct pruning { /* compares a key's block summaries with the extremes in a dens
     const struct tsm_agg_call *c;
     const struct tsm_agg_dense *d;
     struct tsm_agg_span read;
+    struct tsm_agg_slots *last;
     bool open; /* some block may win */
 };
 
@@ -318,7 +335,10 @@ static void check_block(void *ctx, struct tsm_span block, const struct tsm_summa
     k->open = k->open || !summary;
     if (k->open)
         return;
-    struct tsm_agg_span slots = find_slots(k->w, common(k->read, block.tmin, block.tmax));
+    struct tsm_agg_span times = common(k->read, block.tmin, block.tmax);
+    if (!k->last->known || times.min != k->last->times.min || times.max != k->last->times.max)
+        *k->last = (struct tsm_agg_slots){true, times, find_slots(k->w, times)};
+    struct tsm_agg_span slots = k->last->slots;
     union tsm_num v = {.u = k->c->fn == TSM_FN_MIN ? summary->min : summary->max};
     k->open = slots.min > slots.max || slots.max - slots.min >= MOST_SLOTS;
     for (int64_t slot = slots.min; slot <= slots.max && !k->open; slot++) {
@@ -328,14 +348,32 @@ static void check_block(void *ctx, struct tsm_span block, const struct tsm_summa
 }
 
 bool tsm_agg_is_outdone(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, uint32_t key,
-                        const struct tsm_agg_call *c, const struct tsm_agg_dense *d)
+                        const struct tsm_agg_call *c, const struct tsm_agg_dense *d,
+                        struct tsm_agg_slots *last)
 {
-    struct pruning k = {w, c, d, tsm_agg_span_of(w->a, c, m->group), false};
+    struct pruning k = {w, c, d, tsm_agg_span_of(w->a, c, m->group), last, false};
     if (!d->p || (c->fn != TSM_FN_MIN && c->fn != TSM_FN_MAX) || k.read.min > k.read.max)
         return false;
     tsm_key_each_block(m->unit->shard, key, (struct tsm_span){k.read.min, k.read.max}, check_block,
                        &k);
     return !k.open && tsm_live_check(m->unit->shard, NULL) == TSM_OK;
+}
+
+static struct tsm_agg_chain describe_chain(const struct tsm_agg_wave *w, uint32_t first)
+{
+    const struct tsm_agg_call *calls = w->a->calls;
+    struct tsm_agg_chain x = {.folds = true,
+                              .counts = tsm_strategy_allows(w->a->r, TSM_USE_INDEX_COUNT)};
+    for (uint32_t c = first; c != UINT32_MAX; c = w->next[c]) {
+        x.batches |= calls[c].method == TSM_AGG_FOLD || calls[c].method == TSM_AGG_VALUES;
+        x.folds &= calls[c].method == TSM_AGG_FOLD;
+        x.counts &= x.folds && tsm_function_row(calls[c].fn)->accumulator == TSM_ACC_COUNT;
+    }
+    x.skims = calls[first].best || w->rank
+                  ? w->next[first] == UINT32_MAX && tsm_type_is_number(calls[first].type)
+                  : x.folds;
+    x.skims &= tsm_strategy_allows(w->a->r, TSM_USE_BLOCK_SUMMARIES);
+    return x;
 }
 
 struct reading { /* what a call reads */
@@ -396,6 +434,10 @@ void tsm_agg_chain_calls(struct tsm_agg_wave *w)
         tsm_strategy_note(a->r, TSM_USE_SHARED_VALUES, w->keepers[all[i].call] != all[i].call);
     }
     tsm_free(all);
+    w->chains = tsm_calloc(a->ncalls + 1, sizeof *w->chains);
+    for (uint32_t c = 0; c < a->ncalls; c++)
+        if (w->leads[c])
+            w->chains[c] = describe_chain(w, c);
 }
 
 /* It does not depend on the number of threads, so the result never does. */
@@ -450,6 +492,7 @@ void tsm_agg_wave_release(struct tsm_agg_wave *w)
     tsm_free(w->keepers);
     tsm_free(w->families);
     tsm_free(w->family_members);
+    tsm_free(w->chains);
     tsm_free(w->levels);
     tsm_free(w->tasks);
     tsm_free(w->members);

@@ -11,6 +11,7 @@ enum {
     OUT_PIECES = 128,      /* at most so many batches are made by one task */
     CACHED_SERIES = 8192,  /* the rows of more series than this are far apart in memory, */
     SCATTERED_ROWS = 64,   /* so a batch has only so many: each column visits them all */
+    WARM_FIELDS = 32,      /* of such rows are prefetched */
     JOB_MEMORY = 32 << 20, /* of the query, for each job that gathers or prints rows */
 };
 
@@ -90,7 +91,16 @@ static void find_origins(const struct tsm_raw_output *k, const struct tsm_raw_se
         if (k->series_before)
             to[i].number += k->series_before[in->unit - k->r->plan->units];
     }
-    for (size_t i = 0; i < piece->n && is_scattered(k, seg); i++)
+    if (!is_scattered(k, seg))
+        return;
+    for (size_t i = 0; i < piece->n; i++) {
+        for (size_t t = 0; t < k->r->plan->ntags; t += 3)
+            __builtin_prefetch(&to[i].tags[t]);
+        for (size_t f = 0; f < k->r->plan->nfields && f < WARM_FIELDS; f++)
+            if (k->wanted[f] && k->r->plan->fields[f].type != TSM_DATA_BOOLEAN)
+                __builtin_prefetch((const uint64_t *)to[i].store->columns[f].values + to[i].row);
+    }
+    for (size_t i = 0; i < piece->n; i++)
         warm_tags(to[i].tags, k->r->plan->ntags);
 }
 
