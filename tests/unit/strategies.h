@@ -12,11 +12,11 @@ enum {
     OFF_UNDER_OLD_LIMIT = USE(FILE_SUMMARIES) | USE(BLOCK_SUMMARIES) | USE(INTERVAL_TABLE) |
                           USE(INTERVAL_LIMIT) | USE(SUBQUERY_FLATTENING) | USE(TOP_N_ROWS),
     /* test_shortcuts.c must run these, and test_intervals.c all others except store_pushdown, which
-     * needs the servers of stores.bats, field_projection, which test_many_fields.c runs, and
-     * unmerged_series, which unmerged.bats runs. */
+     * needs the servers of stores.bats, field_projection and kept_order, which test_many_fields.c
+     * runs, and unmerged_series, which unmerged.bats runs. */
     IN_SHORTCUTS = USE(TOP_N_ROWS) | USE(SPARSE_ROWS) | USE(SHARD_PRUNING) | USE(METER_SCAN),
     IN_INTERVALS = (1U << TSM_STRATEGIES) - 1 - IN_SHORTCUTS - USE(STORE_PUSHDOWN) -
-                   USE(FIELD_PROJECTION) - USE(UNMERGED_SERIES),
+                   USE(FIELD_PROJECTION) - USE(KEPT_ORDER) - USE(UNMERGED_SERIES),
 };
 
 struct masks { /* what two runs of a query disable */

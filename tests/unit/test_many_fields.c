@@ -1,4 +1,4 @@
-/* tests/unit/test_many_fields.c: sparse rows, projection, and meter functions of all fields. */
+/* tests/unit/test_many_fields.c: sparse rows, projection, many series, and meters of all fields. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -244,6 +244,92 @@ static void answers_are_those_of_the_plain_way(void **state)
     }
 }
 
+/* ---- many series ----------------------------------------------------------------------------- */
+
+enum { CROWD = 1100, CROWD_FIELDS = 28 };
+
+/* Hosts are not in the order of their keys. Some lack a tag, a field or a step; a few are long. */
+static void write_crowd(int hosts, int from, int to)
+{
+    struct tsm_buf text = {0};
+    for (int host = 0; host < hosts; host++)
+        for (int step = from; step < (host % 200 ? to : to + 40); step++) {
+            if (host % 7 == 0 && below(4) == 0)
+                continue;
+            tsm_buf_printf(&text, "c,a=%d,host=h\\ %d%s u=%di,f=%d.5", host % 3, host,
+                           host % 11 ? ",z=z" : "", below(101) - 3, below(9));
+            for (int f = host % 13 ? 0 : 2; f < (step == from ? CROWD_FIELDS : 6); f++)
+                tsm_buf_printf(&text, ",g%d=%di", f, below(50));
+            tsm_buf_printf(&text, " %lld\n", time_at(0) + step * TSM_MINUTE);
+        }
+    put_text(&text);
+}
+
+#define CROWD_RANGE "time >= '2020-01-01T00:01:00Z' AND time < '2020-01-01T00:30:00Z'"
+
+/* The second run leaves its order of the series, and the third one takes it. */
+static void compare_crowd(struct tsm_buf *all)
+{
+    static const char *const queries[] = {
+        "SELECT mean(u), sum(f), count(g0), first(g1) FROM c GROUP BY time(1h), host fill(none)",
+        "SELECT mean(u), min(f) FROM c WHERE " CROWD_RANGE " GROUP BY time(7m), host",
+        "SELECT max(u), mean(g1) FROM c WHERE " CROWD_RANGE " GROUP BY time(2m), z, a",
+        "SELECT max(u) FROM c WHERE time < '2020-01-01T00:30:00Z' GROUP BY time(3m) LIMIT 5",
+        "SELECT * FROM c GROUP BY host ORDER BY time DESC LIMIT 1",
+        "SELECT * FROM c WHERE u > 94.0",
+        "SELECT * FROM c WHERE u < -1 AND f > 2 OR g0 = 7 AND u > 90 GROUP BY a",
+        "SELECT u, f FROM c WHERE (a = '1' AND u > 90) OR (a != '1' AND f < 1) GROUP BY host",
+        "SELECT last(u) FROM c WHERE a != '2' GROUP BY host SLIMIT 9 SOFFSET 500",
+        "SELECT last(u) FROM c WHERE a != z GROUP BY host",
+        "SELECT last(u) FROM c WHERE a = z OR host != a AND z = '' GROUP BY host"};
+    used = 0;
+    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+        disabled = OPTIMIZATIONS;
+        struct tsm_buf due = ask(queries[i], MUCH);
+        disabled = 0;
+        for (int run = 0; run < 3; run++) {
+            struct tsm_buf got = ask(queries[i], MUCH);
+            if (!tsm_str_eq(tsm_buf_view(&got), tsm_buf_view(&due)))
+                fail_msg("run %d of %s differs from the plain way", run, queries[i]);
+            tsm_buf_release(&got);
+        }
+        tsm_buf_str(all, tsm_buf_view(&due));
+        tsm_buf_release(&due);
+    }
+    assert_true(used & USE(KEPT_ORDER));
+}
+
+static void many_series_give_the_answers_of_the_plain_way(void **state)
+{
+    (void)state;
+    for (int round = 0; round < 2; round++) {
+        struct tsm_buf before = {0}, after = {0};
+        write_crowd(CROWD + 9 * round, 3 * round, 3 * round + 4);
+        compare_crowd(&before);
+        flush();
+        compare_crowd(&after);
+        assert_true(tsm_str_eq(tsm_buf_view(&before), tsm_buf_view(&after)));
+        tsm_buf_release(&before);
+        tsm_buf_release(&after);
+    }
+}
+
+static void a_kept_order_ends_with_a_new_series(void **state)
+{
+    static const char query[] = "SELECT count(u) FROM c GROUP BY host";
+    (void)state;
+    write_crowd(CROWD, 0, 1);
+    for (int run = 0; run < 4; run++) {
+        if (run == 3)
+            put(engine, "db", "c,host=new u=1i 1577836800000000001\n");
+        used = 0;
+        struct tsm_buf got = ask(query, MUCH);
+        assert_int_equal(!!(used & USE(KEPT_ORDER)), run == 2);
+        assert_int_equal(!!strstr(tsm_buf_cstr(&got), "new"), run == 3);
+        tsm_buf_release(&got);
+    }
+}
+
 /* ---- memory ---------------------------------------------------------------------------------- */
 
 static struct tsm_buf signals(int fields, int values)
@@ -270,6 +356,20 @@ static void one_field_holds_no_copies_of_the_others(void **state)
         bytes[wide] = most_bytes;
     }
     assert_in_range(bytes[1], 1, bytes[0] * 3 / 2);
+}
+
+static void a_condition_copies_only_its_field_of_other_series(void **state)
+{
+    long long bytes[2];
+    (void)state;
+    write_crowd(CROWD, 0, 1);
+    for (int pruned = 0; pruned < 2; pruned++) {
+        disabled = pruned ? 0 : USE(BLOCK_PRUNING);
+        struct tsm_buf text = ask("SELECT * FROM c WHERE u > 95", MUCH);
+        tsm_buf_release(&text);
+        bytes[pruned] = most_bytes;
+    }
+    assert_in_range(bytes[1], 1, bytes[0] - CROWD * CROWD_FIELDS * 50);
 }
 
 /* As columns, these rows have 72 MB. */
@@ -419,7 +519,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(answers_are_those_of_the_plain_way),
         TEST(projection_keeps_uneven_series),
+        TEST(many_series_give_the_answers_of_the_plain_way),
+        TEST(a_kept_order_ends_with_a_new_series),
         TEST(one_field_holds_no_copies_of_the_others),
+        TEST(a_condition_copies_only_its_field_of_other_series),
         TEST(into_holds_only_the_values_of_sparse_rows),
         TEST(into_visits_a_few_fields_for_each_sparse_row),
         TEST(meters_hold_the_same_for_each_field),

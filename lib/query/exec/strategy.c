@@ -263,6 +263,7 @@ static const struct {
     [TSM_USE_SPARSE_ROWS] = {"sparse_rows", only_appends_rows},
     [TSM_USE_STORE_PUSHDOWN] = {"store_pushdown", can_read_in_parts},
     [TSM_USE_FIELD_PROJECTION] = {"field_projection", NULL},
+    [TSM_USE_KEPT_ORDER] = {"kept_order", NULL},
     [TSM_USE_UNMERGED_SERIES] = {"unmerged_series", needs_no_merge},
     [TSM_USE_INTERVAL_SCATTER] = {"interval_scatter", NULL},
     [TSM_USE_SHARED_VALUES] = {"shared_values", NULL},

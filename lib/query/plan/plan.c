@@ -17,7 +17,8 @@ void tsm_unit_release(struct tsm_unit *u)
 {
     tsm_free(u->series);
     tsm_free(u->keys);
-    tsm_free(u->values);
+    if (!u->borrows_values)
+        tsm_free(u->values);
     if (!u->cached)
         tsm_choice_free(u->choice);
 }

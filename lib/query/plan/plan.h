@@ -95,6 +95,7 @@ struct tsm_unit {
     uint32_t *keys;
     /* nseries x plan->ntags; n is 0 if the series does not have the tag */
     struct tsm_str *values;
+    bool borrows_values;       /* from a kept order (kept_order.h) */
     struct tsm_plan_set *sets; /* ascending by group; SLIMIT has been applied */
     size_t nsets;
     /* nseries: the number of each series in the SELECT that reads it; NULL: that of the group */
@@ -152,9 +153,10 @@ struct tsm_plan {
     unsigned rounds;                     /* for tsm_control_round() */
     /* While a pass runs that may give up, it may read this multiple of max-select-point. */
     size_t speculative;
-    /* tsm_plan_series() may drop, and has dropped, the keys of fields that are not read. */
+    /* tsm_plan_series() may keep, and has kept, unread fields from being copied from memory. */
     bool may_project, projected;
-    bool pruned; /* tsm_plan_series() has skipped a shard */
+    bool may_keep_order, kept_order; /* it may use, and has used, kept_order.h */
+    bool pruned;                     /* tsm_plan_series() has skipped a shard */
     /* a source is a regular expression: then influxd merges once more */
     bool regex_source;
 };

@@ -6,6 +6,7 @@
 #include "base/parallel.h"
 #include "base/sort.h"
 #include "query/plan/condition.h"
+#include "query/plan/kept_order.h"
 #include "query/plan/plan_units.h"
 #include "query/plan/series_order.h"
 #include "query/plan/unit_cache.h"
@@ -48,6 +49,7 @@ struct listing {
     struct tsm_unit *unit;   /* at hand */
     struct scratch *scratch; /* per task */
     size_t nscratch;
+    const struct tsm_kept_order *kept; /* that the unit has; or NULL */
     struct tsm_err *err;
 };
 
@@ -330,16 +332,81 @@ static int make_arrays(const struct listing *l, struct tsm_unit *u, size_t n)
     return TSM_OK;
 }
 
-/* Lists the series that pass the condition, in the order of their keys. */
+static int take_task(void *ctx, size_t task, unsigned thread, void **slot, struct tsm_err *err)
+{
+    const struct listing *l = ctx;
+    const struct tsm_unit *u = l->unit;
+    (void)thread, (void)slot;
+    for (size_t i = task * TASK_SERIES, to = task_end(task, l->kept->nseries); i < to; i++) {
+        struct tsm_shard_series s = l->kept->series[i];
+        u->series[i] = (struct tsm_plan_series){s.first, s.nkeys, s.key_len, TSM_NO_FILTER};
+        pick_keys(l, u, &u->series[i], u->keys + i * l->p->nfields);
+    }
+    return tsm_control_check(l->p->control, 0, err);
+}
+
+/* TSM_ESTOP: a series does not pass the condition. */
+static int confirm_task(void *ctx, size_t task, void *slot, struct tsm_err *err)
+{
+    const struct listing *l = ctx;
+    const struct tsm_unit *u = l->unit;
+    size_t to = task_end(task, l->kept->nseries);
+    bool in = true;
+    int code = TSM_OK;
+    (void)slot;
+    for (size_t i = task * TASK_SERIES; i < to && in && !code; i++) {
+        if (l->condition)
+            code = tsm_condition_ask(l->condition, l->p, u->name, l->kept->values + i * l->p->ntags,
+                                     &in, &u->series[i].filter, err);
+        code = code || !in ? code : tsm_control_series(l->p->control, i + 1, err);
+    }
+    return code || in ? code : TSM_ESTOP;
+}
+
+/* Gives the unit the order that an earlier query has left, if all its series pass this condition,
+ * too. Otherwise l->kept is NULL. */
+static int take_kept(struct listing *l, struct tsm_unit *u)
+{
+    struct tsm_plan *p = l->p;
+    const struct tsm_kept_order *k = l->kept = tsm_kept_order_find(p, u);
+    int code = k ? have_room(p, k->nseries, l->err) : TSM_OK;
+    if (code || !k)
+        return code;
+    u->series = tsm_alloc_huge(k->nseries + 1, sizeof *u->series);
+    u->keys = tsm_alloc_huge(k->nseries * p->nfields + 1, sizeof *u->keys);
+    code = run_tasks(l, (struct tsm_parallel){.ctx = l, .work = take_task, .emit = confirm_task},
+                     k->nseries);
+    if (code) {
+        tsm_free(u->series);
+        tsm_free(u->keys);
+        u->series = NULL;
+        u->keys = NULL;
+        l->kept = NULL;
+        return code == TSM_ESTOP ? TSM_OK : code;
+    }
+    u->nseries = k->nseries;
+    u->values = k->values;
+    u->nsets = k->nsets;
+    u->sets = memcpy(tsm_arena_alloc(&p->arena, k->nsets * sizeof *u->sets), k->sets,
+                     k->nsets * sizeof *u->sets);
+    u->borrows_values = p->kept_order = true;
+    return TSM_OK;
+}
+
+/* Lists the series that pass the condition: in the order of their keys, or in that of l->kept. */
 static int select_series(struct listing *l, struct tsm_unit *u, struct tsm_period period)
 {
     int code = choose(l, u, period);
     size_t n = !code && u->choice ? u->choice->nseries : 0;
-    code = code ? code : make_arrays(l, u, n);
-    if (code || !n)
-        return code;
-    find_places(l, u);
     l->unit = u;
+    l->kept = NULL;
+    if (n) {
+        find_places(l, u);
+        code = take_kept(l, u);
+    }
+    code = code || l->kept ? code : make_arrays(l, u, n);
+    if (code || !n || l->kept)
+        return code;
     l->nscratch = (n + TASK_SERIES - 1) / TASK_SERIES;
     l->scratch = tsm_calloc(l->nscratch, sizeof *l->scratch);
     return run_tasks(l, (struct tsm_parallel){.ctx = l, .work = read_task, .emit = select_task}, n);
@@ -467,8 +534,10 @@ static int list_unit(void *listing, struct tsm_unit *u)
     int code = select_living(l, u);
     if (!code && u->nseries) {
         project_fields(l, u);
-        code = arrange(l, u);
+        code = l->kept ? TSM_OK : arrange(l, u);
     }
+    if (!code && u->nseries && !l->kept)
+        tsm_kept_order_offer(l->p, u);
     release_scratch(l);
     return code;
 }

@@ -47,6 +47,11 @@ void tsm_series_list_free(struct tsm_series_list *l)
     tsm_postings_free(l->postings);
     tsm_free(l->positions);
     tsm_free(l->seen);
+    for (struct tsm_list_note *n = l->notes; n;) {
+        struct tsm_arena arena = n->arena;
+        n = n->older;
+        tsm_arena_release(&arena);
+    }
     tsm_free(l);
     tsm_account_enter(previous);
 }

@@ -11,6 +11,14 @@
 #include "store/read/measurement.h"
 #include "store/read/memory_index.h"
 
+/* Something that queries have derived from a cached list. It never changes. */
+struct tsm_list_note {
+    struct tsm_list_note *older;
+    struct tsm_arena arena; /* has all of it, also this struct */
+};
+
+enum { TSM_LIST_REQUESTS = 16 };
+
 struct tsm_series_list {
     atomic_uint shares;
     struct tsm_account *account; /* a cached list's memory account; NULL uses the thread's */
@@ -35,6 +43,10 @@ struct tsm_series_list {
     uint32_t *positions;
     size_t *seen; /* for each memtable, how many of its columns the list has already examined */
     size_t nseen;
+    /* Any thread may add a note, with memory of the list's account. The list frees them. */
+    _Atomic(struct tsm_list_note *) notes;
+    _Atomic uint64_t
+        requests[TSM_LIST_REQUESTS]; /* hashes of recent ones for notes that it lacks */
 };
 
 /* Sets *l to a new list of the series in the files of s that may match `search`. */

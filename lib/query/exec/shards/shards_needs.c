@@ -236,12 +236,14 @@ int tsm_shards_list_needed(struct tsm_run *r, struct tsm_err *err)
     if (k.needs.start != INT64_MAX || tsm_needs_only_ends(r))
         find_ends(r, &k.needs);
     r->plan->needs = tsm_strategy_allows(r, TSM_USE_SHARD_PRUNING) ? &k.needs : NULL;
+    r->plan->may_keep_order = tsm_strategy_allows(r, TSM_USE_KEPT_ORDER);
     r->plan->may_project = tsm_strategy_allows(r, TSM_USE_FIELD_PROJECTION);
     int code = tsm_plan_series(r->plan, r->shape->condition, err);
     r->plan->needs = NULL;
     code = code || !r->slimit ? code : drop_later_groups(&k, err);
     tsm_strategy_note(r, TSM_USE_SHARD_PRUNING, r->plan->pruned);
     tsm_strategy_note(r, TSM_USE_FIELD_PROJECTION, r->plan->projected);
+    tsm_strategy_note(r, TSM_USE_KEPT_ORDER, r->plan->kept_order);
     tsm_row_reader_free(k.reader);
     tsm_calculator_free(k.calculator);
     tsm_scan_free(k.scan);
