@@ -88,6 +88,17 @@ static int on_printed(struct tsm_sink *s, struct tsm_printed rows, size_t n, str
     return rc ? rc : note(c, c->to->printed_rows(c->to, rows, n, err));
 }
 
+static int on_printed_series(struct tsm_sink *s, const struct tsm_printed_series *all, size_t n,
+                             bool *taken, struct tsm_err *err)
+{
+    struct counter *c = (struct counter *)s;
+    int rc = count_rows(c, 0, err);
+    rc = rc ? rc : note(c, c->to->printed_series(c->to, all, n, taken, err));
+    for (size_t i = 0; i < n && !rc && *taken; i++)
+        c->rows += all[i].n;
+    return rc;
+}
+
 static struct tsm_printer *on_printer(const struct tsm_sink *s)
 {
     const struct tsm_sink *to = ((const struct counter *)s)->to;
@@ -419,7 +430,7 @@ int tsm_query_run_parsed(const struct tsm_query_options *opt, const struct tsm_a
     struct tsm_query_ctx q;
     struct counter c = {
         .base = {on_statement_begin, on_series_begin, on_rows, on_series_end, on_statement_end,
-                 on_message, sink->printer ? on_printer : NULL, on_printed},
+                 on_message, sink->printer ? on_printer : NULL, on_printed, on_printed_series},
         .to = sink,
         .q = &q,
         .control = opt->control,

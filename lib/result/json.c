@@ -479,6 +479,27 @@ static int printed_rows(struct tsm_sink *s, struct tsm_printed rows, size_t n, s
     return add_rows((struct json *)s, &(struct tsm_rows){.n = n}, &rows, err);
 }
 
+/* Without chunks, limits and indentation, only a few brackets stand between the texts. */
+static int printed_series(struct tsm_sink *s, const struct tsm_printed_series *all, size_t n,
+                          bool *taken, struct tsm_err *err)
+{
+    struct json *j = (struct json *)s;
+    struct tsm_buf *out = &j->w.out->buf;
+    int rc = TSM_OK;
+    *taken = j->any_series && !is_chunked(j) && !j->limit.limit && !j->w.opt.pretty;
+    for (size_t i = 0; i < n && *taken && rc == TSM_OK; i++) {
+        const uint8_t *text = all[i].text.text->data;
+        const size_t *at = all[i].text.at;
+        tsm_buf_str(out, TSM_STR(",{"));
+        tsm_buf_add(out, text + at[0], at[1] - at[0]);
+        tsm_buf_str(out, TSM_STR(",\"values\":["));
+        tsm_buf_add(out, text + at[1] + 1, at[all[i].n + 1] - at[1] - 1);
+        tsm_buf_str(out, TSM_STR("]}"));
+        rc = tsm_output_check(j->w.out, err);
+    }
+    return rc;
+}
+
 static int series_end(struct tsm_sink *s, struct tsm_err *err)
 {
     struct json *j = (struct json *)s;
@@ -632,8 +653,9 @@ static struct tsm_printer *printer_new(const struct tsm_sink *s)
 struct tsm_result_writer *tsm_result_json_new(const struct tsm_result_options *opt)
 {
     struct json *j = tsm_calloc(1, sizeof *j);
-    j->w.sink = (struct tsm_sink){statement_begin, series_begin, write_rows,  series_end,
-                                  statement_end,   message,      printer_new, printed_rows};
+    j->w.sink = (struct tsm_sink){statement_begin, series_begin,  write_rows,
+                                  series_end,      statement_end, message,
+                                  printer_new,     printed_rows,  printed_series};
     j->limit.limit = opt->chunk_rows ? 0 : opt->row_limit;
     j->w.finish = finish;
     j->w.release = release;

@@ -24,7 +24,7 @@ struct client {
 };
 
 static struct tsm_sink writer; /* its own callbacks */
-static size_t plain_rows, printed_rows;
+static size_t plain_rows, printed_rows, whole_series;
 
 static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
@@ -36,6 +36,14 @@ static int on_printed(struct tsm_sink *s, struct tsm_printed rows, size_t n, str
 {
     printed_rows += n;
     return writer.printed_rows(s, rows, n, err);
+}
+
+static int on_series(struct tsm_sink *s, const struct tsm_printed_series *all, size_t n,
+                     bool *taken, struct tsm_err *err)
+{
+    int rc = writer.printed_series(s, all, n, taken, err);
+    whole_series += *taken ? n : 0;
+    return rc;
 }
 
 static int put(void *ctx, const void *p, size_t n, struct tsm_err *err)
@@ -65,7 +73,8 @@ static int ask(struct client *c, const char *query, struct tsm_result_options ho
     writer = *s;
     s->rows = on_rows;
     s->printed_rows = on_printed;
-    plain_rows = printed_rows = 0;
+    s->printed_series = on_series;
+    plain_rows = printed_rows = whole_series = 0;
     int rc = tsm_query_run(&o, tsm_str_of(query), s, NULL, &err);
     assert_int_equal(tsm_result_writer_finish(s, &err), TSM_OK);
     assert_int_equal(tsm_output_flush(&out, &err), TSM_OK);
@@ -139,6 +148,17 @@ static void aggregates(void **state)
     check("SELECT 2 * sum(i) FROM m GROUP BY time(1m), host", compact, NONE, 0);
 }
 
+/* A single job needs two waves for so many groups. */
+static void whole_series_at_once(void **state)
+{
+    (void)state;
+    check("SELECT sum(i), max(i) FROM short WHERE time < 8 GROUP BY time(4ns), host", compact, ALL,
+          0);
+    assert_in_range(whole_series, SHORT_SERIES * 9 / 10, SHORT_SERIES);
+    check("SELECT mean(i) FROM m, weeks GROUP BY time(1m), * fill(none) SLIMIT 700", compact, ALL,
+          0);
+}
+
 static void rows_that_change_later(void **state)
 {
     (void)state;
@@ -198,6 +218,7 @@ int main(void)
         cmocka_unit_test(error_in_the_middle),
         cmocka_unit_test(rows_of_short_series),
         cmocka_unit_test(aggregates),
+        cmocka_unit_test(whole_series_at_once),
     };
     return cmocka_run_group_tests(tests, set_up, remove_temp);
 }

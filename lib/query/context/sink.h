@@ -78,6 +78,11 @@ struct tsm_printed {
     size_t *at;
 };
 
+struct tsm_printed_series { /* a head and all its n > 0 rows */
+    struct tsm_printed text;
+    size_t n;
+};
+
 /* Makes a sink's text ahead of time, on another thread. All its heads have the same columns. */
 struct tsm_printer {
     /* Appends to to.text, and fills to.at. again: the last call had the same series. False: it
@@ -102,6 +107,10 @@ struct tsm_sink {
     struct tsm_printer *(*printer)(const struct tsm_sink *s);
     /* Instead of rows(): takes the first n that a printer has made. */
     int (*printed_rows)(struct tsm_sink *s, struct tsm_printed rows, size_t n, struct tsm_err *err);
+    /* Takes n whole series at once, behind one that has ended. It may set *taken to false instead;
+     * then they are given one by one. A sink with printers has this. */
+    int (*printed_series)(struct tsm_sink *s, const struct tsm_printed_series *all, size_t n,
+                          bool *taken, struct tsm_err *err);
 };
 
 static inline int tsm_sink_statement_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)

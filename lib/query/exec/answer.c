@@ -53,6 +53,6 @@ struct tsm_select_output *tsm_answer_new(struct tsm_sink *sink)
     a->output = (struct tsm_select_output){
         .series = name_series, .take = take, .end_series = end_series, .free = answer_free};
     a->sink = sink;
-    a->output.prints = sink->printer ? sink : NULL;
+    a->output.prints = a->output.unchanged = sink->printer ? sink : NULL;
     return &a->output;
 }

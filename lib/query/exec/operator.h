@@ -55,6 +55,8 @@ struct tsm_select_output {
     int (*end_series)(struct tsm_select_output *o, struct tsm_err *err);
     void (*free)(struct tsm_select_output *o);
     const struct tsm_sink *prints; /* take() accepts what its printers have made; or NULL */
+    struct tsm_sink
+        *unchanged; /* gets all series as they are, so it may get them directly; or NULL */
     /* rows of several series may alternate; if not, all rows of a series come one after the
      * other */
     bool mixed;

@@ -270,6 +270,21 @@ static int give_printed(struct waves *k, const struct tsm_plan_group *g, struct 
     return code ? code : out->end_series(out, err);
 }
 
+/* Gives the groups of a task from the second one on at once, if all n are printed. */
+static int give_rest(struct waves *k, const struct reduced *done, size_t n, bool *taken,
+                     struct tsm_err *err)
+{
+    struct tsm_sink *sink = k->r->out->unchanged;
+    struct tsm_printed_series *all = tsm_realloc_array(NULL, n, sizeof *all);
+    size_t i = 0;
+    for (; i < n && done->groups[i].printed.text; i++)
+        all[i] = (struct tsm_printed_series){done->groups[i].printed, done->groups[i].table.n};
+    int code = sink && i == n ? sink->printed_series(sink, all + 1, n - 1, taken, err) : TSM_OK;
+    k->given += *taken ? n - 1 : 0;
+    tsm_free(all);
+    return code;
+}
+
 static int give_task(void *ctx, size_t number, void *slot, struct tsm_err *err)
 {
     struct giving *g = ctx;
@@ -277,10 +292,10 @@ static int give_task(void *ctx, size_t number, void *slot, struct tsm_err *err)
     struct reduced *done = slot;
     int code = TSM_OK;
     size_t left = g->ngroups - number * g->per, n = left < g->per ? left : g->per;
-    for (size_t i = 0; i < n && k->r->plan->ndimensions; i++) /* the tags are scattered */
-        __builtin_prefetch(done->text.len ? (const void *)done->groups[i].group
-                                          : done->groups[i].group->tags[0].value.p);
-    for (size_t i = 0; i < n && !code; i++, k->given++) {
+    bool rest = false;
+    for (size_t i = 0; i < n && k->r->plan->ndimensions && !done->text.len; i++)
+        __builtin_prefetch(done->groups[i].group->tags[0].value.p); /* the tags are scattered */
+    for (size_t i = 0; i < n && !code && !rest; i++, k->given++) {
         const struct tsm_plan_group *group = done->groups[i].group;
         if (done->groups[i].printed.text)
             code = give_printed(k, group, done->groups[i].printed, done->groups[i].table.n, err);
@@ -288,6 +303,8 @@ static int give_task(void *ctx, size_t number, void *slot, struct tsm_err *err)
             code = tsm_agg_rows_give_table(&k->rows, group, &done->groups[i].table, err);
         else
             code = give_or_wait(k, k->given, group, &done->groups[i].results, err);
+        if (!code && i == 0 && n > 1 && done->text.len)
+            code = give_rest(k, done, n, &rest, err);
     }
     drop_groups(ctx, slot);
     return code;
@@ -523,6 +540,18 @@ static int run_sliced(struct waves *k, size_t from, size_t n, bool *overflow, st
     return code;
 }
 
+/* Where groups become rows at once, a small wave is still in the cache then, and the next one
+ * reuses its memory. But fetches want all groups, and a limit on values must precede all rows. */
+static size_t most_groups(const struct waves *k)
+{
+    enum { PER_JOB = 8192 };
+    const struct tsm_query_control *control = k->r->plan->control;
+    bool small = !k->states && !k->r->nested && !k->r->q->remote &&
+                 !(control && control->max_points) &&
+                 tsm_strategy_allows(k->r, TSM_USE_DIRECT_ROWS);
+    return small ? (size_t)PER_JOB * k->r->jobs : SIZE_MAX;
+}
+
 /* How many groups from this place on are computed together. *sliced: they are long ones. */
 static size_t count_groups(struct waves *k, size_t from, size_t most, bool *sliced)
 {
@@ -545,7 +574,7 @@ static size_t count_groups(struct waves *k, size_t from, size_t most, bool *slic
 static int run_range(struct waves *k, size_t from, size_t to, struct tsm_err *err)
 {
     const struct tsm_agg *a = &k->rows.agg;
-    size_t most = to;
+    size_t most = most_groups(k);
     k->given = from;
     for (size_t i = from; i < to;) {
         bool sliced, overflow = false;
