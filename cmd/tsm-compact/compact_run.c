@@ -48,7 +48,8 @@ static int expire(struct lines *l, const struct tsm_compaction *item, struct tsm
     struct tsm_expired_shards all;
     struct tsm_compact *c = l->c;
     tsm_compact_close(&l->shard);
-    int rc = tsm_compact_find_expired(c, item->db, item->rp, &all, err);
+    int rc = tsm_retention_find(c->fs, c->common.data, item->db, item->rp, c->expiry_time, &all,
+                                err);
     if (rc != TSM_OK)
         return rc;
     size_t i = 0;

@@ -4,7 +4,6 @@
 #include "backup/nested.h"
 #include "base/alloc.h"
 #include "cli/server.h"
-#include "query/rollup_records.h"
 #include "store/disk/data_dir.h"
 #include "cli/option_value.h"
 #include "base/banned.h"
@@ -75,12 +74,7 @@ static int add_folder(struct tsm_inspect *in, const char *path, uint64_t group,
                         (!known || (in->missing_only && g->deleted_at));
         x.share = (struct tsm_share){tsm_meta_database(&o->cluster.meta, x.db), group};
         bool dropped = o->cluster.n && !(x.share.db && tsm_meta_rp(x.share.db, x.rp));
-        /* The counts of rollups describe this directory alone, so they must not travel unasked. */
-        bool counts = !tsm_str_of(in->common.database).n &&
-                      tsm_str_eq(x.db, TSM_STR(TSM_RECORDS_DATABASE)) &&
-                      tsm_str_eq(x.rp, TSM_STR(TSM_RECORDS_POLICY));
-        if (!dropped && !counts && is_chosen(in->common.database, x.db) &&
-            is_chosen(in->common.rp, x.rp))
+        if (!dropped && is_chosen(in->common.database, x.db) && is_chosen(in->common.rp, x.rp))
             s->items[kept++] = x;
     }
     s->n = kept;

@@ -4,6 +4,7 @@
 #include "base/time.h"
 #include "query/continuous.h"
 #include "query/change/directory.h"
+#include "query/sweep.h"
 
 #include "base/banned.h"
 
@@ -20,7 +21,11 @@ static void report(void *ctx, const struct tsm_continuous_report *r)
     if (r->error || r->warning)
         tsm_complain(to->program, "continuous query %.*s on %.*s: %s", (int)r->name.n, r->name.p,
                      (int)r->database.n, r->database.p, r->error ? r->error : r->warning);
-    if (r->error)
+    if (r->event == TSM_CONTINUOUS_SWEPT && to->program->common->verbose)
+        tsm_complain(to->program, "continuous query %.*s on %.*s: a sweep has stored %lld values",
+                     (int)r->name.n, r->name.p, (int)r->database.n, r->database.p,
+                     (long long)r->written);
+    if (r->error || r->event == TSM_CONTINUOUS_SWEPT)
         return;
     if (r->written > 0)
         to->written += (uint64_t)r->written;
@@ -29,6 +34,19 @@ static void report(void *ctx, const struct tsm_continuous_report *r)
                      "continuous query %.*s on %.*s: %.*s to %.*s, %lld points written, %.3f s",
                      (int)r->name.n, r->name.p, (int)r->database.n, r->database.p, n, from, m, till,
                      (long long)r->written, (double)r->took / 1e9);
+}
+
+/* If one query fails, the others are still swept. */
+static int run_and_sweep(const struct tsm_continuous_options *opt, struct tsm_last_runs *runs,
+                         struct tsm_err *err)
+{
+    struct tsm_sweeps sweeps = {0};
+    struct tsm_err cause = {0};
+    tsm_sweeps_prepare(&sweeps, opt, runs, opt->query->now);
+    int ran = tsm_continuous_run(opt, opt->query->now, runs, err);
+    int swept = tsm_sweeps_finish(&sweeps, opt, runs, opt->query->now, 0, &cause);
+    tsm_sweeps_release(&sweeps);
+    return ran != TSM_OK || swept == TSM_OK ? ran : tsm_err_set(err, swept, "%s", cause.msg);
 }
 
 int tsm_cli_continuous(const struct tsm_program *program, const struct tsm_query_options *query,
@@ -50,7 +68,7 @@ int tsm_cli_continuous(const struct tsm_program *program, const struct tsm_query
     struct tsm_last_runs runs = {0};
     struct tsm_err last = {0};
     int rc = tsm_last_runs_load(query->fs, query->dir, &runs, err);
-    int ran = rc == TSM_OK ? tsm_continuous_run(&opt, query->now, &runs, err) : rc;
+    int ran = rc == TSM_OK ? run_and_sweep(&opt, &runs, err) : rc;
     rc = tsm_directory_close(directory, &last);
     if (rc == TSM_OK && ran != TSM_ENOTFOUND) /* a run is remembered when its points are in files */
         rc = tsm_last_runs_save(query->fs, query->dir, &runs, &last);

@@ -11,7 +11,6 @@
 #include "base/time.h"
 #include "cli/server.h"
 #include "meta/meta_db.h"
-#include "query/continuous_list.h"
 #include "store/compact/compaction_report.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/dir_state.h"
@@ -309,39 +308,6 @@ static bool follows_cluster(const struct tsm_compact *c)
     return follows;
 }
 
-int tsm_compact_find_expired(struct tsm_compact *c, struct tsm_str db, struct tsm_str rp,
-                             struct tsm_expired_shards *out, struct tsm_err *err)
-{
-    struct tsm_meta m = {0};
-    struct tsm_continuous_list queries;
-    char *log = tsm_path_join(c->common.data, "raft");
-    int rc = tsm_retention_find(c->fs, c->common.data, db, rp, c->expiry_time, out, err);
-    if (out->n && tsm_fs_exists(c->fs, log))
-        rc = tsm_meta_load(c->fs, c->common.data, &m, err);
-    tsm_continuous_list_read(&m, &queries);
-    size_t n = 0;
-    for (size_t i = 0; i < out->n; i++) {
-        const struct tsm_expired_shard *s = &out->items[i];
-        const struct tsm_database *owner = tsm_meta_database(&m, s->db);
-        bool waits = false;
-        for (size_t k = 0; owner && !s->deleted && k < queries.n; k++)
-            waits |= tsm_rollup_reads(&queries.items[k], tsm_meta_rp(owner, s->rp));
-        if (!waits)
-            out->items[n++] = *s;
-    }
-    if (n < out->n && !c->common.quiet)
-        tsm_compact_say(c,
-                        "expired shards are left to tsm-raftd, which downsamples them first: %zu",
-                        out->n - n);
-    out->n = n;
-    tsm_continuous_list_release(&queries);
-    tsm_meta_release(&m);
-    tsm_free(log);
-    if (rc != TSM_OK)
-        tsm_expired_shards_release(out);
-    return rc;
-}
-
 int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t n,
                        struct tsm_err *err)
 {
@@ -359,8 +325,9 @@ int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, 
             tsm_compact_say(c, "expired shards are left to the leader of the group: %zu", n);
         return TSM_OK;
     }
-    if (!c->beside_daemon)
-        return tsm_retention_run(&r, shards, n, err);
+    int rc = tsm_compact_sweep(c, shards, &n, err);
+    if (rc != TSM_OK || !c->beside_daemon)
+        return rc != TSM_OK ? rc : tsm_retention_run(&r, shards, n, err);
     for (size_t i = 0; i < n; i++) {
         struct tsm_err cause = {0};
         int code = tsm_server_drop_shard(&c->common, c->stop, shards[i].shard, &cause);

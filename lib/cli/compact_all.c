@@ -146,8 +146,8 @@ static bool is_expired(const struct tsm_expired_shards *l, const struct tsm_shar
 static void find_expired(struct tsm_compact *c, struct tsm_expired_shards *l)
 {
     struct tsm_err err;
-    int rc = tsm_compact_find_expired(c, tsm_str_of(c->common.database), tsm_str_of(c->common.rp),
-                                      l, &err);
+    int rc = tsm_retention_find(c->fs, c->common.data, tsm_str_of(c->common.database),
+                                tsm_str_of(c->common.rp), c->expiry_time, l, &err);
     if (rc != TSM_OK)
         tsm_compact_note(c, "retention", rc == TSM_ENOTFOUND ? TSM_EIO : rc, &err);
     size_t n = 0;

@@ -3,7 +3,7 @@
  *
  * The leader runs them. In a cluster of several groups that is the leader of the first one. It
  * reads and writes the points of all groups as a proxy does. The leaders of the other groups only
- * sweep the rollups over their own expired shards.
+ * sweep the times of their own expired shards and deletes.
  *
  * It works on a copy of the last runs, and proposes what has changed after the results are stored.
  * So a failure in between repeats a run, and never skips one.
@@ -23,13 +23,13 @@
 #include "query/continuous.h"
 #include "base/banned.h"
 
-#define SWEEP_PAUSE (TSM_SEC / 4) /* between the turns of a sweep, which is in no hurry */
-#define SLACK TSM_SEC             /* beyond the time between two looks */
+#define SWEEP_PAUSE (TSM_SEC / 20) /* between the turns of a sweep */
+#define SLACK TSM_SEC              /* beyond the time between two looks */
 
 struct runner {
     struct tsm_data_node *node;
     struct tsm_last_runs runs;
-    struct tsm_rollup_sweeps sweeps;
+    struct tsm_sweeps sweeps;
 };
 
 /* ---- the log and the metrics ---- */
@@ -87,15 +87,9 @@ static void report(void *node, const struct tsm_continuous_report *r)
         atomic_fetch_add(&n->counts.swept_values, (uint64_t)r->written);
         atomic_fetch_add(&n->counts.sweeps, 1);
         if (r->written)
-            tsm_buf_printf(&text, "values stored for late points or gaps: %" PRId64 "%s",
-                           r->written, r->kept ? "; " : "");
-        if (!r->kept)
-            break;
-        tsm_buf_printf(&text, "warning: %" PRIu64 " of the values ", r->kept);
-        put_range(&text, r->start, r->end);
-        tsm_buf_puts(&text,
-                     " differ from their raw points, and stay: they may have been edited, or "
-                     "stem from points that have expired or were deleted");
+            tsm_buf_printf(&text, "a sweep has stored %" PRId64 " values%s", r->written,
+                           r->warning ? "; " : "");
+        tsm_buf_puts(&text, r->warning ? r->warning : "");
         break;
     case TSM_CONTINUOUS_SET_BACK:
         tsm_buf_puts(&text, "the clock was set back: repeating the runs ");
@@ -260,8 +254,7 @@ static bool begin_round(struct runner *r)
     struct tsm_data_node *n = r->node;
     struct tsm_raft_status st;
     tsm_raft_status(n->raft, &st);
-    if (!st.leads || !tsm_node_clock_agrees(n, false) ||
-        (tsm_follower_is_elsewhere(n->sharding.follower) && !atomic_load(&n->expiry.time)))
+    if (!st.leads || !tsm_node_clock_agrees(n, false))
         return false;
     if (!has_queries(n)) {
         tsm_last_runs_release(&r->runs);
@@ -274,7 +267,7 @@ static bool begin_round(struct runner *r)
         return false;
     }
     if (new_term)
-        r->sweeps.n = 0;
+        tsm_sweeps_release(&r->sweeps);
     take_runs(n, &r->runs, new_term);
     return true;
 }
@@ -282,13 +275,27 @@ static bool begin_round(struct runner *r)
 /* Shows the keeper which shards the sweeps have released. */
 static void publish_sweeps(const struct runner *r)
 {
-    struct tsm_rollup_sweeps *shown = &r->node->expiry.sweeps;
+    struct tsm_node_expiry *x = &r->node->expiry;
     pthread_mutex_lock(&r->node->mutex);
-    tsm_free(shown->items);
-    shown->items = r->sweeps.n ? tsm_calloc(r->sweeps.n, sizeof *shown->items) : NULL;
-    for (shown->n = 0; shown->items && shown->n < r->sweeps.n; shown->n++)
-        shown->items[shown->n] = r->sweeps.items[shown->n];
+    tsm_free(x->verdicts);
+    x->verdicts = r->sweeps.n ? tsm_calloc(r->sweeps.n, sizeof *x->verdicts) : NULL;
+    for (x->nverdicts = 0; x->verdicts && x->nverdicts < r->sweeps.n; x->nverdicts++)
+        x->verdicts[x->nverdicts] = r->sweeps.items[x->nverdicts].verdict;
     pthread_mutex_unlock(&r->node->mutex);
+}
+
+/* Asks for sweeps over the shards in which points have been deleted. */
+static void follow_deletes(struct runner *r, const struct tsm_continuous_options *opt)
+{
+    struct tsm_node_expiry *x = &r->node->expiry;
+    uint64_t shards[sizeof x->deleted / sizeof *x->deleted];
+    pthread_mutex_lock(&r->node->mutex);
+    size_t n = x->ndeleted;
+    memcpy(shards, x->deleted, sizeof shards);
+    x->ndeleted = 0;
+    pthread_mutex_unlock(&r->node->mutex);
+    if (n)
+        tsm_sweeps_ask(&r->sweeps, opt, n <= sizeof shards / sizeof *shards ? shards : NULL, n);
 }
 
 /* Returns the pause before the next round. */
@@ -317,15 +324,16 @@ static int64_t run_round(struct runner *r)
     const struct tsm_continuous_options opt = {
         .query = &query, .daemon = &daemon, .report = report, .ctx = n};
     if (first_group) {
-        tsm_sweeps_prepare(&r->sweeps, &opt);
+        take_created(n, &r->runs);
+        tsm_sweeps_prepare(&r->sweeps, &opt, &r->runs, tsm_now());
         tsm_continuous_run(&opt, tsm_now(), &r->runs, NULL); /* errors have been reported */
         propose_runs(r);
     }
-    uint64_t ended = atomic_load(&n->counts.sweeps);
-    bool sweeps = tsm_sweeps_run(&r->sweeps, &opt, first_group ? &r->runs : NULL,
+    follow_deletes(r, &opt);
+    bool sweeps = tsm_sweeps_run(&r->sweeps, &opt, first_group ? &r->runs : NULL, tsm_now(),
                                  atomic_load(&n->expiry.time));
     publish_sweeps(r);
-    if (ended != atomic_load(&n->counts.sweeps))
+    if (sweeps)
         atomic_store(&n->expiry.recheck, true);
     return behind                                           ? TSM_MSEC
            : sweeps && n->continuous_interval > SWEEP_PAUSE ? SWEEP_PAUSE
@@ -335,7 +343,7 @@ static int64_t run_round(struct runner *r)
 /* Returns the pause before the next look. */
 static int64_t forget_sweeps(struct runner *r)
 {
-    r->sweeps.n = 0;
+    tsm_sweeps_release(&r->sweeps);
     publish_sweeps(r);
     return r->node->continuous_interval;
 }
@@ -347,7 +355,6 @@ void *tsm_node_continuous_main(void *node)
     for (int64_t pause = n->continuous_interval; tsm_job_wait(&n->continuous_thread, pause);)
         pause = begin_round(&r) ? run_round(&r) : forget_sweeps(&r);
     forget_sweeps(&r);
-    tsm_free(r.sweeps.items);
     tsm_last_runs_release(&r.runs);
     return NULL;
 }

@@ -14,7 +14,7 @@
 #include "cluster/state/senders.h"
 #include "cluster/state/watches.h"
 #include "client/subscribers.h"
-#include "query/rollup_sweep.h"
+#include "query/sweep.h"
 #include "raft/node.h"
 #include "store/disk/snapshot.h"
 #include "store/engine/churn.h"
@@ -120,8 +120,13 @@ struct tsm_node_expiry {
     atomic_ullong waiting; /* the number of those shards */
     atomic_bool recheck;   /* A sweep has ended. */
     /* Under the node's mutex: */
-    struct tsm_rollup_sweeps sweeps; /* a copy, which the thread of the continuous queries owns */
-    struct tsm_err warning;          /* for /health, if its code is set */
+    struct tsm_sweep_verdict
+        *verdicts; /* of the sweeps; the thread of the continuous queries owns them */
+    size_t nverdicts;
+    uint64_t
+        deleted[64]; /* shards in which points were deleted, for which a sweep is to be asked */
+    size_t ndeleted; /* If they are more, all is swept. */
+    struct tsm_err warning; /* for /health, if its code is set */
 };
 
 struct tsm_data_node {

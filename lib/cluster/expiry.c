@@ -1,20 +1,17 @@
-/* cluster/expiry.c: decides which expired shards go now, and which wait for a rollup. */
+/* cluster/expiry.c: decides which expired shards go now, and which wait for a sweep. */
 #include "cluster/expiry.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "cluster/group.h"
-#include "cluster/health/health.h"
 #include "meta/expiry.h"
 #include "api/freshness.h"
-#include "query/rollup_records.h"
 #include "store/disk/expiry_clock.h"
 #include "store/engine/retention.h"
 #include "base/banned.h"
 
-#define WAIT_MOST TSM_WEEK
-#define LOOK TSM_MINUTE /* While shards wait, a full disk is noticed within this time. */
+#define LOOK TSM_MINUTE /* between two looks while shards wait */
 
 /* `now`, or the metadata group's time if that is earlier; 0: that group has not answered yet. */
 static int64_t sure_time(struct tsm_data_node *n, int64_t now)
@@ -94,68 +91,71 @@ struct look {
     struct tsm_err warning;
 };
 
-/* Why a shard cannot wait for its rollup any longer, or NULL. The wait may have been for other
- * shards, so this one's sweep must have failed, or be stuck for an hour. */
-static const char *why_no_wait(const struct look *l, const struct tsm_rp *rp,
-                               const struct tsm_shard_group *g, const struct tsm_rollup_sweep *s)
-{
-    if (l->node->continuous_interval <= 0)
-        return "continuous queries are off";
-    if (tsm_node_check_room(l->node, NULL) != TSM_OK ||
-        tsm_node_check_majority_room(l->node, NULL) != TSM_OK)
-        return "the disk is full";
-    bool overdue = l->waited >= WAIT_MOST && g->end + rp->duration < l->now - WAIT_MOST;
-    bool stuck = s->obstacle.code ||
-                 (s->stuck_since && tsm_monotonic() - s->stuck_since >= TSM_HOUR);
-    return overdue && stuck ? "expiry has waited for seven days" : NULL;
-}
-
 /* Whether g has to wait for q. If g goes without a sweep, `loss` gets the warning for the log. */
 static bool waits_for(struct look *l, const struct tsm_continuous_item *q, const struct tsm_rp *rp,
                       const struct tsm_shard_group *g, struct tsm_err *loss)
 {
-    char from[TSM_TIME_TEXT_MAX], to[TSM_TIME_TEXT_MAX];
-    struct tsm_rollup_sweep s = {0};
+    struct tsm_err why = {0};
+    const struct tsm_node_expiry *x = &l->node->expiry;
+    struct tsm_sweep_verdict v = {0};
+    const uint64_t identity = tsm_sweep_identity(q);
     pthread_mutex_lock(&l->node->mutex);
-    const struct tsm_rollup_sweep *found = tsm_sweeps_find(&l->node->expiry.sweeps, q);
-    s = found ? *found : s;
+    for (size_t i = 0; i < x->nverdicts; i++)
+        v = x->verdicts[i].identity == identity ? x->verdicts[i] : v;
     pthread_mutex_unlock(&l->node->mutex);
-    if (tsm_sweep_has_released(&s, g))
-        return false;
-    const char *why = l->removes ? why_no_wait(l, rp, g, &s) : NULL;
-    const char *cause = s.obstacle.code    ? s.obstacle.msg
-                        : s.postponed.code ? s.postponed.msg
-                                           : "it has not caught up";
-    if (why || (!l->warning.code && (s.obstacle.code || l->attempted >= LOOK)))
-        tsm_err_set(
-            why ? loss : &l->warning, TSM_EBUSY,
-            "raw points from %.*s to %.*s %s continuous query %.*s of database %.*s: %.500s",
-            (int)tsm_format_rfc3339(from, g->start), from, (int)tsm_format_rfc3339(to, g->end), to,
-            why ? "expire, and may be lost without being downsampled by"
-                : "have expired, and wait up to seven days for",
-            (int)q->cq->name.n, q->cq->name.p, (int)q->db->name.n, q->db->name.p,
-            why ? why : cause);
-    return !why;
+    if (l->node->continuous_interval <= 0)
+        tsm_err_set(&v.obstacle, TSM_EQUERY, "continuous queries are off");
+    bool waits = tsm_sweep_holds(q, &v, rp, g, l->now, l->waited, &why);
+    if (!waits && why.code)
+        *loss = why;
+    if (waits && !l->warning.code && (v.obstacle.code || l->attempted >= LOOK))
+        l->warning = why;
+    return waits;
 }
 
+/* Queries and sweeps must know of the expiry before any point is gone. */
+static bool announce(struct look *l, const struct tsm_database *db, const struct tsm_rp *rp,
+                     const struct tsm_shard_group *g)
+{
+    struct tsm_err err = {0};
+    bool swept = false;
+    for (size_t i = 0; i < l->queries.n; i++)
+        swept |= tsm_sweep_reads(&l->queries.items[i], rp);
+    if (!swept || (confirm(l->node, db, rp, l->now, &err) == TSM_OK &&
+                   tsm_sweeps_expire(&l->node->backend, &l->queries, rp, g->end, &err) == TSM_OK))
+        return true;
+    tsm_err_wrap(&err, TSM_EBUSY, "expired shards of database %.*s cannot be removed yet",
+                 (int)db->name.n, db->name.p);
+    l->warning = l->warning.code ? l->warning : err;
+    return false;
+}
+
+/* Shards go in the order of their times, so one that waits holds back the later ones. */
 static void expire_policy(struct look *l, const struct tsm_database *db, const struct tsm_rp *rp)
 {
+    bool waits = false;
     l->held |= tsm_rp_held_until(rp, INT64_MIN) >= l->now;
     for (size_t k = 0; k < rp->ngroups && rp->duration > 0; k++) {
         const struct tsm_shard_group *g = &rp->groups[k];
         struct tsm_err loss = {0};
-        bool waits = false;
         if (g->deleted_at || !tsm_group_has_expired(rp, g, l->now))
             continue;
-        for (size_t i = 0; i < l->queries.n; i++)
-            if (tsm_rollup_reads(&l->queries.items[i], rp))
-                waits |= waits_for(l, &l->queries.items[i], rp, g, &loss);
+        for (size_t i = 0; i < l->queries.n && !waits; i++)
+            if (tsm_sweep_reads(&l->queries.items[i], rp))
+                waits = waits_for(l, &l->queries.items[i], rp, g, &loss);
+        waits = waits || (l->removes && !announce(l, db, rp, g));
         l->waiting += waits ? g->nshards : 0;
         for (size_t s = 0; s < g->nshards && l->removes && !waits; s++)
             l->removes = drop_shard(l->node, db, rp, g, g->shards[s], l->now);
         if (loss.code && l->removes && !waits)
             tsm_node_say(l->node, "warning: %s", loss.msg);
     }
+}
+
+/* Whether q is meant for all that is written to rp. */
+static bool covers(const struct tsm_continuous_item *q, const struct tsm_rp *rp)
+{
+    return tsm_sweep_reads(q, rp) && (q->downsamples || q->by_shard);
 }
 
 /* Whether rp seems to get points in place of `source`. The catalog shows that by the shards: all of
@@ -178,16 +178,16 @@ static bool has_taken_over(const struct tsm_rp *rp, const struct tsm_rp *source)
     return live && (newer || later);
 }
 
-/* Writers follow a new default policy, but a rollup goes on reading the old one. */
+/* Writers follow a new default policy, but a continuous query goes on reading the old one. */
 static void check_default(struct look *l, const struct tsm_database *db)
 {
     const struct tsm_rp *rp = tsm_meta_rp(db, db->default_rp), *source = NULL;
     for (size_t i = 0; rp && rp->duration && i < l->queries.n; i++) {
         const struct tsm_continuous_item *q = &l->queries.items[i];
-        if (tsm_rollup_reads(q, rp) || (q->rollup && q->target == rp))
+        if (covers(q, rp) || (q->sweep && q->target == rp))
             return;
         for (size_t k = 0; k < db->nrps; k++) {
-            if (!tsm_rollup_reads(q, &db->rps[k]))
+            if (!covers(q, &db->rps[k]))
                 continue;
             if (!has_taken_over(rp, &db->rps[k]))
                 return;
@@ -204,7 +204,8 @@ static void check_default(struct look *l, const struct tsm_database *db)
                *to = tsm_buf_cstr(&names[2]);
     tsm_err_set(&l->warning, TSM_EQUERY,
                 "points in the default policy %s will expire without being downsampled, as the "
-                "rollup reads %s. If writers should go there, run: ALTER RETENTION POLICY %s ON %s "
+                "continuous query reads %s. If writers should go there, run: ALTER RETENTION "
+                "POLICY %s ON %s "
                 "DEFAULT; SELECT * INTO %s.%s.:MEASUREMENT FROM %s.%s./.*/ GROUP BY *",
                 from, to, to, on, on, to, on, from);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
@@ -213,14 +214,10 @@ static void check_default(struct look *l, const struct tsm_database *db)
 
 static void expire_all(struct look *l, const struct tsm_meta *m)
 {
-    const struct tsm_rp *records = tsm_records_policy(m);
     tsm_continuous_list_read(m, &l->queries);
     for (size_t i = 0; i < m->ndatabases; i++)
         for (size_t k = 0; k < m->databases[i].nrps; k++)
-            if (&m->databases[i].rps[k] != records)
-                expire_policy(l, &m->databases[i], &m->databases[i].rps[k]);
-    if (records && (!l->waiting || l->waited >= WAIT_MOST)) /* The sweeps need the records. */
-        expire_policy(l, tsm_meta_database(m, TSM_STR(TSM_RECORDS_DATABASE)), records);
+            expire_policy(l, &m->databases[i], &m->databases[i].rps[k]);
     for (size_t i = 0; i < m->ndatabases; i++)
         check_default(l, &m->databases[i]);
     tsm_continuous_list_release(&l->queries);

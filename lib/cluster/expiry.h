@@ -1,6 +1,6 @@
 /*
- * cluster/expiry.h: removes the shards that have expired. The source of a rollup first waits for a
- * sweep (query/rollup_sweep.h), which the thread of the continuous queries makes.
+ * cluster/expiry.h: removes the shards that have expired. The source of a swept query first waits
+ * for a sweep (query/sweep.h), which the thread of the continuous queries makes.
  */
 #ifndef TSM_CLUSTER_EXPIRY_H
 #define TSM_CLUSTER_EXPIRY_H
@@ -10,7 +10,7 @@
 /* What the keeper thread remembers between calls. All times are monotonic. */
 struct tsm_expiring {
     int64_t next;
-    int64_t waits_since, counted_at; /* 0: no shard waits for a rollup. */
+    int64_t waits_since, counted_at; /* 0: no shard waits for a sweep. */
     int64_t next_warning, next_notice;
     bool clock_told; /* that it is ahead */
 };

@@ -20,7 +20,7 @@ static const struct tsm_continuous_clauses *created_by(const struct tsm_change *
                                                        struct tsm_ast *ast)
 {
     *ast = (struct tsm_ast){0};
-    bool creates = !c->rules.old_catalog && c->text.n &&
+    bool creates = !c->rules.old_catalog && c->text.n && !c->start && !c->expired &&
                    tsm_parse_query(c->text, ast, NULL) == TSM_OK && ast->nstatements == 1 &&
                    ast->statements[0].kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY;
     return creates ? &ast->statements[0].u.continuous : NULL;

@@ -112,7 +112,12 @@ static void ask_for_upkeep(struct tsm_data_node *n, const struct tsm_node_remova
 static void end_run(struct tsm_data_node *n, struct tsm_node_removal *r)
 {
     struct tsm_change_run *run = r->run;
+    size_t count;
+    const uint64_t *shards = tsm_change_shards(run, &count);
+    struct tsm_node_expiry *x = &n->expiry;
     pthread_mutex_lock(&n->mutex);
+    for (size_t i = 0; i < count && r->seen; i++, x->ndeleted++)
+        x->deleted[x->ndeleted % (sizeof x->deleted / sizeof *x->deleted)] = shards[i];
     r->run = NULL;
     n->removals_ended++;
     pthread_mutex_unlock(&n->mutex);

@@ -288,6 +288,29 @@ static int service_await_room(void *node, size_t bytes, bool routed, int64_t unt
 /* What a write does when too many are pending. */
 enum crowd { IS_REFUSED, WAITS, HAS_WAITED };
 
+/* Whether these are results for which expired shards wait. They may use half of the reserve, or a
+ * full disk would never get free again. */
+static bool frees_room(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp)
+{
+    const struct tsm_meta *m;
+    struct tsm_continuous_list l;
+    uint64_t room, total;
+    bool frees = false;
+    if (!rp.n ||
+        (tsm_node_check_room(n, NULL) == TSM_OK &&
+         tsm_node_check_majority_room(n, NULL) == TSM_OK) ||
+        !tsm_room_of(n->fs, n->dir, &room, &total) || room < n->room.reserve / 2 ||
+        tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+        return false;
+    const struct tsm_database *found = tsm_meta_database(m, db);
+    tsm_continuous_list_read(m, &l);
+    for (size_t i = 0; found && i < l.n; i++)
+        frees |= l.items[i].sweep && l.items[i].target == tsm_meta_rp(found, rp);
+    tsm_continuous_list_release(&l);
+    tsm_meta_unref(m);
+    return frees;
+}
+
 /* Counts a write as pending. */
 static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
                  const struct tsm_points *points, size_t bytes, enum crowd crowd,
@@ -304,6 +327,7 @@ static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
         rc = tsm_engine_admit_types(n->engine, db, rp, points, err);
     if (rc != TSM_OK)
         return rc;
+    bool frees = atomic_load(&n->expiry.waiting) && frees_room(n, db, rp);
     pthread_mutex_lock(&n->flow);
     if (crowd == WAITS)
         wait_for_room(n, bytes, INT64_MAX);
@@ -313,9 +337,9 @@ static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
         rc = tsm_err_set(err, TSM_ECLOSING, "shutting down");
     else if (crowd == IS_REFUSED && !has_room(n, bytes))
         rc = tsm_err_set(err, TSM_EBUSY, "%s", TOO_MANY);
-    else
+    else if (!frees)
         rc = tsm_node_find_room(n, err);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK && !frees)
         rc = tsm_node_check_majority_room(n, err);
     if (rc == TSM_OK)
         n->pending += bytes;

@@ -227,6 +227,8 @@ struct tsm_ddl {
     int64_t duration, shard_duration; /* nanoseconds; 0: INF */
     bool has_future_limit, has_past_limit;
     int64_t future_limit, past_limit; /* nanoseconds; 0: none */
+    bool has_downsample;              /* DOWNSAMPLE interval AFTER duration */
+    int64_t downsample;
     int32_t replication;
     bool make_default;
     uint64_t shard;

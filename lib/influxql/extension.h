@@ -4,6 +4,9 @@
 
 #include "influxql/ast.h"
 
+/* The function of the continuous query that DOWNSAMPLE makes: query/context/downsampled.h. */
+#define TSM_CALL_DOWNSAMPLE "downsample"
+
 /* The name of one such form, for a message; NULL: there is none. NULL is allowed for e. */
 const char *tsm_expr_extension(const struct tsm_expr *e); /* only those of the calendar */
 /* Names a form that release 0.4.0 added, also in subqueries. query/expr/feature.h knows all. */

@@ -359,6 +359,16 @@ static int alter_option(struct tsm_parser *p, struct tsm_lexeme l, struct tsm_dd
     }
 }
 
+/* After DOWNSAMPLE. */
+static int parse_downsample(struct tsm_parser *p, struct tsm_ddl *d)
+{
+    d->has_downsample = d->has_duration = true;
+    TSM_TRY(tsm_parser_duration(p, &d->downsample));
+    if (!tsm_parser_accept_word(p, "AFTER"))
+        return tsm_parser_expected(p, tsm_parser_next(p), "AFTER");
+    return tsm_parser_duration(p, &d->duration);
+}
+
 static int alter_retention_policy(struct tsm_parser *p, struct tsm_statement *st)
 {
     struct tsm_ddl *d = &st->u.ddl;
@@ -369,6 +379,10 @@ static int alter_retention_policy(struct tsm_parser *p, struct tsm_statement *st
     TSM_TRY(tsm_parser_require(p, TSM_TOK_ON));
     TSM_TRY(tsm_parser_ident(p, &d->database));
     for (bool first = true;; first = false) {
+        if (!d->has_duration && tsm_parser_accept_word(p, "DOWNSAMPLE")) {
+            TSM_TRY(parse_downsample(p, d));
+            continue;
+        }
         l = tsm_parser_next(p);
         int rc = alter_option(p, l, d);
         if (rc == TSM_ESTOP && first)

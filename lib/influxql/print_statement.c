@@ -160,8 +160,10 @@ static void print_policy(const struct printer *p, const struct tsm_statement *st
     puts_ident(out, " ON ", d->database);
     if (st->kind == TSM_STATEMENT_DROP_RETENTION_POLICY)
         return;
+    if (d->has_downsample)
+        print_duration(out, " DOWNSAMPLE ", d->downsample);
     if (d->has_duration)
-        print_duration(out, " DURATION ", d->duration);
+        print_duration(out, d->has_downsample ? " AFTER " : " DURATION ", d->duration);
     if (d->has_replication)
         tsm_buf_printf(out, " REPLICATION %" PRId32, d->replication);
     if (d->has_shard_duration &&

@@ -20,6 +20,7 @@ enum {
     TSM_LEVEL_SQL = 7,
     TSM_LEVEL_WHOLE_SELECT = 7, /* A node runs a whole SELECT for a proxy or another node. */
     TSM_LEVEL_PACKED = 7,       /* A write in the raft log has packed points. */
+    TSM_LEVEL_SWEEPS = 7, /* A continuous query has two times, and a policy can be downsampled. */
 };
 
 /* An entry must have the effect that it had when it was logged. Tools, which apply changes without

@@ -150,6 +150,18 @@ int tsm_meta_create_continuous(struct tsm_meta *m, struct tsm_str database,
     return TSM_OK;
 }
 
+int tsm_meta_mark_continuous(struct tsm_meta *m, struct tsm_str database,
+                             const struct tsm_continuous *c)
+{
+    struct tsm_database *db = tsm_meta_database(m, database);
+    struct tsm_continuous *old = db ? find_continuous(db, c->name) : NULL;
+    if (!old || !tsm_str_eq(old->query, c->query))
+        return TSM_ENOTFOUND;
+    old->start = old->start ? old->start : c->start;
+    old->expired = old->expired > c->expired ? old->expired : c->expired;
+    return TSM_OK;
+}
+
 int tsm_meta_drop_continuous(struct tsm_meta *m, struct tsm_str database, struct tsm_str name)
 {
     struct tsm_database *db = tsm_meta_database(m, database);

@@ -58,7 +58,9 @@ enum {
 
     CONTINUOUS_NAME = 1,
     CONTINUOUS_QUERY = 2,
-    CONTINUOUS_OWNER = 31, /* ours */
+    CONTINUOUS_START = 29, /* this and the next two are ours */
+    CONTINUOUS_EXPIRED = 30,
+    CONTINUOUS_OWNER = 31,
 
     GROUP_ID = 1,
     GROUP_START = 2,
@@ -303,12 +305,16 @@ static int decode_continuous(struct decoder *d, struct tsm_str bytes, struct tsm
 {
     struct message m = message(d, "continuous query", bytes);
     int rc;
-    while ((rc = next_field(
-                &m, 0, BIT(CONTINUOUS_NAME) | BIT(CONTINUOUS_QUERY) | BIT(CONTINUOUS_OWNER))) > 0) {
+    while ((rc = next_field(&m, BIT(CONTINUOUS_START) | BIT(CONTINUOUS_EXPIRED),
+                            BIT(CONTINUOUS_NAME) | BIT(CONTINUOUS_QUERY) | BIT(CONTINUOUS_OWNER))) >
+           0) {
         struct tsm_str *text = m.f.number == CONTINUOUS_NAME    ? &c->name
                                : m.f.number == CONTINUOUS_QUERY ? &c->query
                                                                 : &c->owner;
-        *text = m.f.bytes;
+        if (m.f.wire == TSM_PB_BYTES)
+            *text = m.f.bytes;
+        else
+            *(m.f.number == CONTINUOUS_START ? &c->start : &c->expired) = (int64_t)m.f.value;
     }
     return end_message(&m, rc, BIT(CONTINUOUS_NAME) | BIT(CONTINUOUS_QUERY), &c->unknown);
 }
@@ -653,6 +659,10 @@ static void encode_database(const struct tsm_database *db, struct tsm_buf *out)
         size_t start = out->len;
         tsm_pb_put_bytes(out, CONTINUOUS_NAME, db->continuous[i].name);
         tsm_pb_put_bytes(out, CONTINUOUS_QUERY, db->continuous[i].query);
+        if (db->continuous[i].start)
+            tsm_pb_put_varint(out, CONTINUOUS_START, (uint64_t)db->continuous[i].start);
+        if (db->continuous[i].expired)
+            tsm_pb_put_varint(out, CONTINUOUS_EXPIRED, (uint64_t)db->continuous[i].expired);
         if (db->continuous[i].owner.n)
             tsm_pb_put_bytes(out, CONTINUOUS_OWNER, db->continuous[i].owner);
         tsm_buf_str(out, db->continuous[i].unknown);

@@ -72,6 +72,10 @@ struct tsm_continuous {
      * it, or somebody without a name. This field is tsmkit's own: influxd leaves it out when it
      * writes the file again. */
     struct tsm_str owner;
+    /* A sweep replaces no result before either time (query/sweep.h). 0: it is not set. influxd
+     * leaves these out, too. */
+    int64_t start;   /* The results before it were there when the first sweep came. */
+    int64_t expired; /* The end of the newest shard of its sources that has expired. */
     struct tsm_str unknown;
 };
 
@@ -223,6 +227,10 @@ int tsm_meta_set_privilege(struct tsm_meta *m, struct tsm_str user, struct tsm_s
  * owner then, the query loses its owner. */
 int tsm_meta_create_continuous(struct tsm_meta *m, struct tsm_str database,
                                const struct tsm_continuous *c, struct tsm_err *err);
+/* Sets the start of the query with c's name and text, if it has none, and raises its `expired`.
+ * TSM_ENOTFOUND: there is no such query. */
+int tsm_meta_mark_continuous(struct tsm_meta *m, struct tsm_str database,
+                             const struct tsm_continuous *c);
 /* TSM_ENOTFOUND, which influxd ignores. */
 int tsm_meta_drop_continuous(struct tsm_meta *m, struct tsm_str database, struct tsm_str name);
 

@@ -6,8 +6,8 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "query/continuous_list.h"
-#include "query/plan/keep_names.h"
-#include "query/rollup_slice.h"
+#include "query/continuous_probe.h"
+#include "query/sweep_walk.h"
 #include "base/banned.h"
 
 #define TURN (TSM_SEC / 4)     /* of one query that is behind; then the others have theirs */
@@ -79,22 +79,15 @@ static bool is_final(int rc)
 static int run_part(struct running *r, int64_t now, int64_t start, int64_t end, int64_t *written,
                     struct tsm_err *err)
 {
-    const struct tsm_continuous_daemon *daemon = r->opt->daemon;
-    struct tsm_query_options query = *r->opt->query;
+    if (r->q->downsamples)
+        return tsm_sweep_run(r->opt, r->q, now, start, end, written, err);
+    struct tsm_query_options query = tsm_continuous_query(r->opt, r->q, now, true);
     struct counter answer = {.sink = {NULL, NULL, take_rows, NULL, NULL, take_message},
                              .warning = &r->warning};
     struct tsm_buf text = {0};
     int rc = tsm_continuous_print(&text, r->q->select, start, end, err);
-    query.database = r->q->db->name;
-    query.rp = tsm_str("", 0);
-    query.now = now;
-    query.read_only = false;
-    /* the user may have lost a privilege since, or never had it on a database of that name */
-    query.user = r->q->cq->owner;
-    query.authenticate = query.user.n > 0;
     if (rc == TSM_OK)
-        rc = daemon ? daemon->run(r->opt->ctx, &query, tsm_buf_view(&text), &answer.sink, err)
-                    : tsm_query_run(&query, tsm_buf_view(&text), &answer.sink, NULL, err);
+        rc = tsm_continuous_execute(r->opt, &query, tsm_buf_view(&text), &answer.sink, err);
     *written += answer.written;
     tsm_buf_release(&text);
     return rc;
@@ -104,25 +97,6 @@ static int64_t kept_from(void *running, int64_t t)
 {
     const struct running *r = running;
     return tsm_continuous_kept_from(r->q, t);
-}
-
-/* Lets later sweeps tell which raw points a run has seen. Only an error that may pass is returned;
- * any other becomes the run's warning. */
-static int record_counts(struct running *r, enum tsm_slice_job job, int64_t now, int64_t from,
-                         int64_t to, struct tsm_err *err)
-{
-    struct tsm_rollup_walk w = {.job = job, .from = from, .to = to, .width = UINT16_MAX};
-    while (r->opt->daemon && r->q->rollup && w.from < to) {
-        struct tsm_err cause = {0};
-        int64_t before = w.from;
-        int rc = tsm_rollup_step(r->opt, &r->list, r->q, now, &w, &cause);
-        if (rc != TSM_OK && w.from == before)
-            return tsm_err_set(err, rc, "%s", cause.msg);
-        if (rc != TSM_OK || w.unrecorded.code)
-            tsm_err_set(&r->warning, TSM_EQUERY, "warning: " TSM_UNRECORDED ": %s",
-                        rc != TSM_OK ? cause.msg : w.unrecorded.msg);
-    }
-    return TSM_OK;
 }
 
 /* With AS *, each shard gets its own statement, because a field has one type only within a shard.
@@ -142,12 +116,7 @@ static int run_select(struct running *r, int64_t now, struct tsm_continuous_repo
         else if (to > border && from < kept_from(r, r->now) && from >= kept_from(r, to))
             continue;
         struct tsm_err cause = {0};
-        int code = record_counts(r, TSM_SLICE_BEFORE_RUN, now, from, to, &cause);
-        if (code == TSM_OK)
-            code = run_part(r, now, from, to, &written, &cause);
-        if (is_final(code) &&
-            record_counts(r, TSM_SLICE_AFTER_FAILURE, now, from, to, &cause) != TSM_OK)
-            code = cause.code;
+        int code = run_part(r, now, from, to, &written, &cause);
         rc = code ? tsm_err_set(err, code, "%s", cause.msg) : rc;
     }
     report->took = tsm_monotonic() - began;
@@ -175,7 +144,8 @@ static int run_for_cron(struct running *r, struct tsm_err *err)
     if (run.due && report.event != TSM_CONTINUOUS_POSTPONED)
         tsm_last_runs_put(r->runs, &(struct tsm_last_run){.database = r->q->db->name,
                                                           .name = r->q->cq->name,
-                                                          .progress.last = run.last});
+                                                          .progress.last = run.last,
+                                                          .sweep_at = known ? known->sweep_at : 0});
     return rc;
 }
 
@@ -251,31 +221,17 @@ static bool take_step(struct running *r, struct tsm_last_run *own,
         return false;
     lost.event = step->expired ? TSM_CONTINUOUS_EXPIRED : TSM_CONTINUOUS_TOO_LATE;
     lost.skipped = count_intervals(r, lost.start, lost.end);
-    if (lost.skipped && !r->q->rollup) /* A sweep makes up for them. */
+    if (lost.skipped && !r->q->sweep) /* A sweep makes up for them. */
         r->opt->report(r->opt->ctx, &lost);
     own->progress = step->next;
     own->changed = true;
     return true;
 }
 
-/* A repeated run would undo corrections, while a sweep mends just what ran too early. So a rollup
- * never returns to an earlier anchor, and goes on from a later one once the clock is past it. */
-static void leave_to_sweep(const struct tsm_catch_up *c, struct tsm_run_progress *p)
-{
-    if (p->anchor > p->last && c->now - p->anchor > c->slack)
-        p->last = p->anchor;
-    if (p->anchor <= p->last)
-        p->anchor = 0;
-}
-
-static void follow_clock(struct running *r, struct tsm_catch_up c, struct tsm_last_run *own)
+static void follow_clock(struct running *r, const struct tsm_catch_up *c, struct tsm_last_run *own)
 {
     const struct tsm_run_progress before = own->progress;
-    if (r->q->rollup)
-        leave_to_sweep(&c, &own->progress);
-    else
-        c.limit = r->opt->daemon->limit; /* The longer one of AS * is only for missed runs. */
-    if (tsm_catch_up_follow_clock(&c, &own->progress) && own->progress.last < before.last) {
+    if (tsm_catch_up_follow_clock(c, &own->progress) && own->progress.last < before.last) {
         struct tsm_continuous_report report = report_on(r, own->progress.last, before.last);
         report.event = TSM_CONTINUOUS_SET_BACK;
         r->opt->report(r->opt->ctx, &report);
@@ -288,15 +244,12 @@ static int run_for_daemon(struct running *r, struct tsm_err *err)
 {
     const struct tsm_continuous_daemon *daemon = r->opt->daemon;
     struct tsm_catch_up c = {&r->q->schedule, r->now, daemon->slack, daemon->limit, kept_from, r};
-    int64_t kept = kept_from(r, r->now);
-    if (c.limit && tsm_select_keeps_names(r->q->select) && kept > 0 && r->now - kept > c.limit)
-        c.limit = r->now - kept; /* a skipped interval would be lost when its source expires */
     struct tsm_last_run *own = find_own(r);
     int64_t began = tsm_monotonic();
     int rc = TSM_OK;
     if (own->unknown)
         return TSM_OK;
-    follow_clock(r, c, own);
+    follow_clock(r, &c, own);
     if (began < own->retry_at)
         return TSM_OK;
     unsigned runs = r->q->divisible ? tsm_catch_up_pace(&c, &own->progress, &own->pace) : 1;
@@ -315,72 +268,16 @@ static int run_for_daemon(struct running *r, struct tsm_err *err)
 
 /* ---- without a recorded run, as after a restore ---------------------------------------------- */
 
-struct probe {
-    struct tsm_sink sink;
-    bool results; /* it seeks the newest result; else the oldest point of the sources */
-    bool found;
-    int64_t time;
-};
-
-static int take_time(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
-{
-    struct probe *p = (struct probe *)s;
-    (void)err;
-    for (size_t i = 0; i < rows->n; i++) {
-        int64_t t = rows->columns[0].v.i[i];
-        if (!p->found || (p->results ? t > p->time : t < p->time))
-            p->time = t;
-        p->found = true;
-    }
-    return TSM_OK;
-}
-
-static int probe_source(const struct running *r, const struct tsm_source *from, struct probe *p,
-                        struct tsm_err *err)
-{
-    struct tsm_query_options query = *r->opt->query;
-    struct tsm_buf text = {0};
-    query.database = r->q->db->name;
-    query.now = r->now;
-    tsm_buf_puts(&text, "SELECT *::field FROM ");
-    tsm_source_print(&text, from);
-    tsm_buf_printf(&text, " WHERE time >= 0 AND time < %" PRId64 " ORDER BY time %s LIMIT 1",
-                   r->now, p->results ? "DESC" : "ASC");
-    int rc = r->opt->daemon->run(r->opt->ctx, &query, tsm_buf_view(&text), &p->sink, err);
-    tsm_buf_release(&text);
-    return rc;
-}
-
-static int probe_select(const struct running *r, const struct tsm_select *s, struct probe *p,
-                        struct tsm_err *err)
-{
-    const struct tsm_source *target = r->q->select->target;
-    int rc = TSM_OK;
-    for (size_t i = 0; i < s->nsources && rc == TSM_OK; i++) {
-        const struct tsm_source *source = &s->sources[i], *place = p->results ? target : source;
-        const struct tsm_source *named = place->name.n ? place : source; /* INTO :MEASUREMENT */
-        const struct tsm_source from = {.database = place->database,
-                                        .rp = place->rp,
-                                        .name = named->name,
-                                        .regex = named->regex};
-        rc = source->subquery ? probe_select(r, source->subquery, p, err)
-                              : probe_source(r, &from, p, err);
-    }
-    return rc;
-}
-
 /* The start of the first interval that may lack its result. */
 static int find_gap(const struct running *r, int64_t *from, struct tsm_err *err)
 {
     const struct tsm_schedule *s = &r->q->schedule;
-    struct probe p = {.sink = {.rows = take_time}, .results = true, .time = r->now};
-    int rc = probe_select(r, r->q->select, &p, err);
-    if (rc == TSM_OK && !p.found) {
-        p.results = false;
-        rc = probe_select(r, r->q->select, &p, err);
-    }
-    bool complete = p.results && (!s->every || s->every >= s->interval);
-    *from = complete ? tsm_schedule_ceiling(s, p.time + 1) : tsm_schedule_floor(s, p.time);
+    int64_t t = r->now;
+    int rc = tsm_continuous_newest_result(r->opt, r->q, r->now, &t, err);
+    bool complete = t < r->now && (!s->every || s->every >= s->interval);
+    if (rc == TSM_OK && t == r->now)
+        rc = tsm_continuous_oldest_point(r->opt, r->q, r->now, &t, err);
+    *from = complete ? tsm_schedule_ceiling(s, t + 1) : tsm_schedule_floor(s, t);
     return rc;
 }
 
@@ -388,8 +285,13 @@ static int resume(struct running *r, struct tsm_err *err)
 {
     const struct tsm_schedule *s = &r->q->schedule;
     struct tsm_continuous_report report = report_on(r, 0, r->now);
-    int rc = find_gap(r, &report.start, err);
     struct tsm_last_run *own = find_own(r);
+    if (r->q->downsamples) { /* Its sweep stores all earlier intervals. */
+        own->progress = (struct tsm_run_progress){.last = tsm_schedule_at(s, NULL, r->now).last};
+        own->changed = true;
+        return TSM_OK;
+    }
+    int rc = find_gap(r, &report.start, err);
     own->unknown = true;
     if (rc != TSM_OK && r->opt->daemon->stop(r->opt->ctx))
         return rc;
@@ -451,25 +353,6 @@ static int64_t next_due(const struct running *r)
     return own->progress.fresh ? own->progress.last : tsm_schedule_after(s, own->progress.last);
 }
 
-/* Whether the results of query `from` reach query `to`, directly or through others. */
-static bool reaches(const struct tsm_continuous_list *l, size_t from, size_t to, bool *seen)
-{
-    seen[from] = true;
-    for (size_t i = 0; i < l->n && !seen[to]; i++)
-        if (!seen[i] && tsm_continuous_feeds(&l->items[from], &l->items[i]))
-            reaches(l, i, to, seen);
-    return seen[to];
-}
-
-static bool waits_for(const struct tsm_continuous_list *l, size_t reader, size_t writer)
-{
-    if (!tsm_continuous_feeds(&l->items[writer], &l->items[reader]))
-        return false;
-    bool *seen = tsm_calloc(l->n, sizeof *seen), cycle = reaches(l, reader, writer, seen);
-    tsm_free(seen);
-    return !cycle;
-}
-
 /* Runs query i, after the queries whose targets it reads. */
 static void take_turn(struct running *r, size_t i)
 {
@@ -479,7 +362,7 @@ static void take_turn(struct running *r, size_t i)
         return;
     r->turns[i].taken = true;
     for (size_t k = 0; k < r->list.n && r->turns[i].due <= r->now; k++) {
-        if (r->turns[k].due > r->now || !waits_for(&r->list, i, k))
+        if (r->turns[k].due > r->now || !tsm_continuous_precedes(&r->list, k, i))
             continue;
         take_turn(r, k);
         held_from = r->turns[k].due < held_from ? r->turns[k].due : held_from;

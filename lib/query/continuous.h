@@ -16,12 +16,12 @@ enum tsm_continuous_event {
     TSM_CONTINUOUS_DONE,
     TSM_CONTINUOUS_FAILED,    /* for good */
     TSM_CONTINUOUS_POSTPONED, /* it has failed, and is still due */
+    TSM_CONTINUOUS_SWEPT,     /* a sweep has ended; `written` counts values */
     /* Only in a daemon: */
     TSM_CONTINUOUS_TOO_LATE, /* intervals are left out, because of the limit */
     TSM_CONTINUOUS_EXPIRED,  /* or because their source is no longer whole */
     TSM_CONTINUOUS_SET_BACK, /* the clock was, and these runs will be made again */
     TSM_CONTINUOUS_RESUMED,  /* the last run is unknown, and these intervals are taken as missed */
-    TSM_CONTINUOUS_SWEPT,    /* a rollup's sweep has ended; the intervals are those of `kept` */
 };
 
 struct tsm_continuous_report {
@@ -33,7 +33,6 @@ struct tsm_continuous_report {
     const char *error;   /* of a failure; else NULL */
     const char *warning; /* the first one of a run that has succeeded, or NULL */
     uint64_t skipped;    /* in a daemon: intervals that will not be computed */
-    uint64_t kept;       /* stored values that a sweep has left although they differ */
     bool quiet;          /* in a daemon: the like of it was reported within a minute */
 };
 

@@ -5,6 +5,7 @@
 #include "base/time.h"
 #include "influxql/extension.h"
 #include "influxql/parser.h"
+#include "query/context/downsampled.h"
 #include "query/plan/keep_names.h"
 #include "query/plan/shift_time.h"
 #include "base/banned.h"
@@ -18,41 +19,88 @@ const struct tsm_rp *tsm_continuous_policy(const struct tsm_continuous_item *q,
     return db && !source->subquery ? tsm_meta_rp(db, source->rp) : NULL;
 }
 
-static bool find_transform(void *found, const struct tsm_expr *e)
+static int visit_sources(const struct tsm_select *s,
+                         int (*visit)(void *ctx, const struct tsm_source *s), void *ctx)
 {
+    int rc = TSM_OK;
+    for (const struct tsm_source *from = s->sources; from < s->sources + s->nsources && !rc; from++)
+        rc = from->subquery ? visit_sources(from->subquery, visit, ctx) : visit(ctx, from);
+    return rc;
+}
+
+int tsm_continuous_sources(const struct tsm_continuous_item *q,
+                           int (*visit)(void *ctx, const struct tsm_source *s), void *ctx)
+{
+    return visit_sources(q->select, visit, ctx);
+}
+
+/* ---- what a query computes ------------------------------------------------------------------- */
+
+struct traits {
+    const struct tsm_continuous_item *q;
+    bool ranged;  /* A value depends on the range that is computed. */
+    bool meters;  /* It has increase() or time_weighted_mean(). */
+    bool selects; /* It has top(), bottom() or sample(). */
+    bool all_tags, in_place;
+    int64_t shortest; /* The least duration of a source; 0 if none has one. */
+};
+
+static bool note_call(void *traits, const struct tsm_expr *e)
+{
+    struct traits *t = traits;
     enum tsm_function fn = e->kind == TSM_EXPR_CALL ? tsm_function_find(e->u.call.name)
                                                     : TSM_FUNCTIONS;
-    *(bool *)found |= fn != TSM_FUNCTIONS && tsm_function_row(fn)->kind == TSM_KIND_TRANSFORM;
+    if (fn == TSM_FUNCTIONS)
+        return true;
+    t->ranged |= tsm_function_row(fn)->kind == TSM_KIND_TRANSFORM || fn == TSM_FN_LAG;
+    t->meters |= tsm_function_row(fn)->meter;
+    t->selects |= tsm_function_row(fn)->args == TSM_ARGS_TOP || fn == TSM_FN_SAMPLE;
     return true;
 }
 
-static bool is_divisible(const struct tsm_select *s)
+static int note_source(void *traits, const struct tsm_source *s)
 {
-    bool whole = s->shift || s->limit || s->offset || s->slimit || s->soffset ||
-                 s->fill == TSM_FILL_PREVIOUS || s->fill == TSM_FILL_LINEAR ||
-                 s->fill == TSM_FILL_NUMBER;
+    struct traits *t = traits;
+    const struct tsm_rp *rp = tsm_continuous_policy(t->q, s);
+    t->in_place |= !rp || rp == t->q->target;
+    if (rp && rp->duration && (!t->shortest || rp->duration < t->shortest))
+        t->shortest = rp->duration;
+    return TSM_OK;
+}
+
+static struct traits traits_of(const struct tsm_continuous_item *q)
+{
+    const struct tsm_select *s = q->select;
+    struct traits t = {.q = q, .in_place = !q->target && !q->downsamples};
+    t.ranged = s->shift || s->limit || s->offset || s->slimit || s->soffset ||
+               s->fill == TSM_FILL_PREVIOUS || s->fill == TSM_FILL_LINEAR;
     for (size_t i = 0; i < s->nsources; i++)
-        whole = whole || s->sources[i].subquery;
-    tsm_select_walk(s, find_transform, &whole);
-    return !whole;
+        t.ranged |= s->sources[i].subquery != NULL;
+    for (size_t i = 0; i < s->ndimensions; i++)
+        t.all_tags |= s->dimensions[i]->kind == TSM_EXPR_WILDCARD;
+    tsm_select_walk(s, note_call, &t);
+    tsm_continuous_sources(q, note_source, &t);
+    return t;
 }
 
-static bool find_integral(void *found, const struct tsm_expr *e)
+/* Sets q->sweep as if its source were one that needs sweeps. choose_swept() then decides that. */
+static void describe(struct tsm_continuous_item *q)
 {
-    *(bool *)found |= e->kind == TSM_EXPR_CALL && tsm_str_eq(e->u.call.name, TSM_STR("integral"));
-    return true;
-}
-
-static bool is_rollup(const struct tsm_continuous_item *q)
-{
-    bool expires = false, excluded = !q->by_shard || !q->target || q->schedule.interval <= 0;
-    tsm_select_walk(q->select, find_integral, &excluded);
-    for (size_t i = 0; i < q->select->nsources; i++) {
-        const struct tsm_rp *rp = tsm_continuous_policy(q, &q->select->sources[i]);
-        expires = expires || (rp && rp->duration > 0);
-        excluded = excluded || !rp || rp == q->target;
-    }
-    return expires && !excluded;
+    struct traits t = traits_of(q);
+    q->divisible = !t.ranged && q->select->fill != TSM_FILL_NUMBER;
+    q->by_shard = q->divisible && tsm_select_keeps_names(q->select);
+    q->looks_back = t.meters || q->select->fill == TSM_FILL_CARRY;
+    q->expiring = t.shortest || q->downsamples;
+    if (t.in_place || q->schedule.interval <= 0)
+        return;
+    if (t.selects)
+        q->unswept = "top(), bottom() and sample() store points at their own times";
+    else if (t.shortest && q->schedule.interval > t.shortest)
+        q->unswept = "its interval is longer than the duration of its source";
+    else
+        q->sweep = t.ranged                       ? TSM_SWEEP_BY_RUN
+                   : q->looks_back && !t.all_tags ? TSM_SWEEP_GAPS
+                                                  : TSM_SWEEP_REPLACES;
 }
 
 static int parse(struct tsm_continuous_item *q, struct tsm_err *err)
@@ -74,45 +122,27 @@ static int parse(struct tsm_continuous_item *q, struct tsm_err *err)
     q->select = st->u.continuous.select;
     q->schedule = schedule;
     q->target = tsm_continuous_policy(q, target);
-    q->divisible = is_divisible(q->select);
-    q->by_shard = q->divisible && tsm_select_keeps_names(q->select);
-    q->rollup = is_rollup(q);
+    q->downsamples = tsm_downsampling_interval(&st->u.continuous) > 0;
+    describe(q);
     return TSM_OK;
-}
-
-void tsm_continuous_list_read(const struct tsm_meta *m, struct tsm_continuous_list *out)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < m->ndatabases; i++)
-        n += m->databases[i].ncontinuous;
-    *out = (struct tsm_continuous_list){.items = tsm_calloc(n + 1, sizeof *out->items)};
-    for (size_t i = 0; i < m->ndatabases; i++) {
-        for (size_t k = 0; k < m->databases[i].ncontinuous; k++) {
-            struct tsm_continuous_item *q = &out->items[out->n++];
-            q->meta = m;
-            q->db = &m->databases[i];
-            q->cq = &q->db->continuous[k];
-            q->invalid.code = parse(q, &q->invalid);
-        }
-    }
-}
-
-void tsm_continuous_list_release(struct tsm_continuous_list *l)
-{
-    for (size_t i = 0; i < l->n; i++)
-        tsm_ast_release(&l->items[i].ast);
-    tsm_free(l->items);
-    *l = (struct tsm_continuous_list){0};
 }
 
 /* ---- sources and targets --------------------------------------------------------------------- */
 
-bool tsm_rollup_reads(const struct tsm_continuous_item *q, const struct tsm_rp *rp)
+struct policy_search {
+    const struct tsm_continuous_item *q;
+    const struct tsm_rp *rp;
+};
+
+static int stop_at_policy(void *search, const struct tsm_source *s)
 {
-    for (size_t i = 0; q->rollup && i < q->select->nsources; i++)
-        if (tsm_continuous_policy(q, &q->select->sources[i]) == rp)
-            return true;
-    return false;
+    const struct policy_search *k = search;
+    return tsm_continuous_policy(k->q, s) == k->rp ? TSM_ESTOP : TSM_OK;
+}
+
+bool tsm_sweep_reads(const struct tsm_continuous_item *q, const struct tsm_rp *rp)
+{
+    return q->sweep && tsm_continuous_sources(q, stop_at_policy, &(struct policy_search){q, rp});
 }
 
 /* Whether two sources may name one measurement. Two regular expressions are assumed to. */
@@ -149,7 +179,128 @@ bool tsm_continuous_feeds(const struct tsm_continuous_item *writer,
     return writer->target && reader->select && feeds_select(writer, reader, reader->select);
 }
 
+/* Whether the results of query `from` reach query `to`, directly or through others. */
+static bool reaches(const struct tsm_continuous_list *l, size_t from, size_t to, bool *seen)
+{
+    for (size_t i = 0; i < l->n && !seen[to]; i++) {
+        if (seen[i] || !tsm_continuous_feeds(&l->items[from], &l->items[i]))
+            continue;
+        seen[i] = true;
+        reaches(l, i, to, seen);
+    }
+    return seen[to];
+}
+
+static bool has_path(const struct tsm_continuous_list *l, size_t from, size_t to)
+{
+    bool *seen = tsm_calloc(l->n, sizeof *seen), has = reaches(l, from, to, seen);
+    tsm_free(seen);
+    return has;
+}
+
+bool tsm_continuous_precedes(const struct tsm_continuous_list *l, size_t writer, size_t reader)
+{
+    return tsm_continuous_feeds(&l->items[writer], &l->items[reader]) &&
+           !has_path(l, reader, writer);
+}
+
+/* ---- the list -------------------------------------------------------------------------------- */
+
+static void mark_followers(const struct tsm_continuous_list *l, size_t writer, bool *swept)
+{
+    swept[writer] = true;
+    for (size_t i = 0; i < l->n; i++)
+        if (!swept[i] && l->items[i].sweep && tsm_continuous_feeds(&l->items[writer], &l->items[i]))
+            mark_followers(l, i, swept);
+}
+
+/* Keeps the sweeps of the queries that read an expiring policy, or a swept query's results. */
+static void choose_swept(struct tsm_continuous_list *l)
+{
+    bool *swept = tsm_calloc(l->n + 1, sizeof *swept);
+    for (size_t i = 0; i < l->n; i++) {
+        if (!l->items[i].sweep || !has_path(l, i, i))
+            continue;
+        l->items[i].sweep = TSM_SWEEP_NONE;
+        l->items[i].unswept = "it reads its own results through other queries";
+    }
+    for (size_t i = 0; i < l->n; i++)
+        if (!swept[i] && l->items[i].sweep && l->items[i].expiring)
+            mark_followers(l, i, swept);
+    for (size_t i = 0; i < l->n; i++)
+        l->items[i].sweep = swept[i] ? l->items[i].sweep : TSM_SWEEP_NONE;
+    tsm_free(swept);
+}
+
+static void add_item(struct tsm_continuous_list *l, const struct tsm_meta *m,
+                     const struct tsm_database *db, const struct tsm_continuous *cq)
+{
+    struct tsm_continuous_item *q = &l->items[l->n++];
+    *q = (struct tsm_continuous_item){.meta = m, .db = db, .cq = cq};
+    q->invalid.code = parse(q, &q->invalid);
+}
+
+/* Lists the queries of m, and leaves room for one more. */
+static void add_catalog(struct tsm_continuous_list *l, const struct tsm_meta *m)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < m->ndatabases; i++)
+        n += m->databases[i].ncontinuous;
+    *l = (struct tsm_continuous_list){.items = tsm_calloc(n + 1, sizeof *l->items)};
+    for (const struct tsm_database *db = m->databases; l->n < n; db++)
+        for (size_t k = 0; k < db->ncontinuous; k++)
+            add_item(l, m, db, &db->continuous[k]);
+}
+
+void tsm_continuous_list_read(const struct tsm_meta *m, struct tsm_continuous_list *out)
+{
+    add_catalog(out, m);
+    choose_swept(out);
+}
+
+void tsm_continuous_list_release(struct tsm_continuous_list *l)
+{
+    for (size_t i = 0; i < l->n; i++)
+        tsm_ast_release(&l->items[i].ast);
+    tsm_free(l->items);
+    *l = (struct tsm_continuous_list){0};
+}
+
+int tsm_continuous_check_new(const struct tsm_meta *m, const struct tsm_continuous_clauses *c,
+                             struct tsm_str text, struct tsm_buf *warning, struct tsm_err *err)
+{
+    const struct tsm_database *db = tsm_meta_database(m, c->database);
+    const struct tsm_continuous cq = {.name = c->name, .query = text};
+    struct tsm_continuous_list l;
+    int rc = TSM_OK;
+    for (size_t i = 0; db && i < db->ncontinuous; i++)
+        if (tsm_str_eq(db->continuous[i].name, c->name))
+            return TSM_OK;
+    if (!db)
+        return TSM_OK;
+    add_catalog(&l, m);
+    add_item(&l, m, db, &cq);
+    choose_swept(&l);
+    const struct tsm_continuous_item *q = &l.items[l.n - 1];
+    if (q->expiring && q->sweep == TSM_SWEEP_GAPS && traits_of(q).meters)
+        rc = tsm_err_set(err, TSM_EQUERY,
+                         "over a policy that expires, increase() and time_weighted_mean() need "
+                         "GROUP BY *: store each series, and combine them in your queries");
+    else if (q->expiring && q->unswept)
+        tsm_buf_printf(warning, "late points will not reach this query's results, as %s",
+                       q->unswept);
+    tsm_continuous_list_release(&l);
+    return rc;
+}
+
 /* ---- times ----------------------------------------------------------------------------------- */
+
+int64_t tsm_sweep_limit(const struct tsm_continuous_item *q)
+{
+    int64_t limit = q->cq->expired > 0 && q->cq->expired > q->cq->start ? q->cq->expired
+                                                                        : q->cq->start;
+    return limit > TSM_TIME_MIN ? tsm_schedule_ceiling(&q->schedule, limit) : TSM_TIME_MIN;
+}
 
 /* Points expire with their shard group. */
 static int64_t select_kept_from(const struct tsm_continuous_item *q, const struct tsm_select *s,
@@ -188,11 +339,23 @@ int64_t tsm_policy_shard_end(const struct tsm_rp *rp, int64_t t, int64_t end)
     return end;
 }
 
+struct shard_search {
+    const struct tsm_continuous_item *q;
+    int64_t t, end;
+};
+
+static int cut_at_shard(void *search, const struct tsm_source *s)
+{
+    struct shard_search *k = search;
+    k->end = tsm_policy_shard_end(tsm_continuous_policy(k->q, s), k->t, k->end);
+    return TSM_OK;
+}
+
 int64_t tsm_continuous_shard_end(const struct tsm_continuous_item *q, int64_t t, int64_t end)
 {
-    for (size_t i = 0; i < q->select->nsources; i++)
-        end = tsm_policy_shard_end(tsm_continuous_policy(q, &q->select->sources[i]), t, end);
-    return end;
+    struct shard_search k = {q, t, end};
+    tsm_continuous_sources(q, cut_at_shard, &k);
+    return k.end;
 }
 
 /* ---- the statement --------------------------------------------------------------------------- */

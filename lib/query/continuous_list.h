@@ -1,15 +1,19 @@
 /*
  * query/continuous_list.h: the continuous queries of a catalog, parsed: what each reads and writes,
- * and which of them are rollups.
- *
- * A rollup has AS *, runs by shard, uses no integral(), and writes from an expiring policy to
- * another one. Its source expires only after a sweep (query/rollup_sweep.h).
+ * and how each is swept (query/sweep.h).
  */
 #ifndef TSM_QUERY_CONTINUOUS_LIST_H
 #define TSM_QUERY_CONTINUOUS_LIST_H
 
 #include "meta/meta_db.h"
 #include "query/schedule.h"
+
+enum tsm_sweep_kind {
+    TSM_SWEEP_NONE,
+    TSM_SWEEP_BY_RUN,   /* A value depends on the range of its run, so a gap gets that of a run. */
+    TSM_SWEEP_GAPS,     /* An expired reading could falsify a value, so only gaps are filled. */
+    TSM_SWEEP_REPLACES, /* Values follow their raw points. */
+};
 
 struct tsm_continuous_item {
     const struct tsm_meta *meta;
@@ -22,7 +26,11 @@ struct tsm_continuous_item {
     const struct tsm_rp *target; /* NULL: the policy does not exist. */
     bool divisible;              /* No row's value depends on other intervals of its range. */
     bool by_shard;               /* It also has AS *, so its range is cut at shard borders. */
-    bool rollup;
+    bool downsamples;            /* See query/context/downsampled.h. */
+    bool looks_back;             /* A value may depend on the last reading before its interval. */
+    bool expiring;               /* It downsamples, or reads a policy that has a duration. */
+    enum tsm_sweep_kind sweep;
+    const char *unswept; /* Why it is not swept, if it writes from such a policy to another. */
 };
 
 struct tsm_continuous_list {
@@ -37,11 +45,23 @@ void tsm_continuous_list_release(struct tsm_continuous_list *l);
 /* The policy of one of q's sources. NULL for a subquery, or if the policy does not exist. */
 const struct tsm_rp *tsm_continuous_policy(const struct tsm_continuous_item *q,
                                            const struct tsm_source *source);
-/* Whether q is a rollup with a source in this policy. */
-bool tsm_rollup_reads(const struct tsm_continuous_item *q, const struct tsm_rp *rp);
+/* Calls visit() for each source of q and its subqueries that is a measurement, until it fails. */
+int tsm_continuous_sources(const struct tsm_continuous_item *q,
+                           int (*visit)(void *ctx, const struct tsm_source *s), void *ctx);
+/* Whether q is swept and has a source in this policy, whose expiry then waits for it. */
+bool tsm_sweep_reads(const struct tsm_continuous_item *q, const struct tsm_rp *rp);
+/* The border of an interval from which a sweep of q may replace values; or TSM_TIME_MIN. */
+int64_t tsm_sweep_limit(const struct tsm_continuous_item *q);
 /* Whether `reader` may read what `writer` stores. */
 bool tsm_continuous_feeds(const struct tsm_continuous_item *writer,
                           const struct tsm_continuous_item *reader);
+/* The same for two queries of l, but false if the results of `reader` come back to `writer`. */
+bool tsm_continuous_precedes(const struct tsm_continuous_list *l, size_t writer, size_t reader);
+
+/* Before CREATE CONTINUOUS QUERY, whose complete text is given. TSM_EQUERY: a sweep could not keep
+ * its values right. `warning` gets a text if it reads an expiring policy and will not be swept. */
+int tsm_continuous_check_new(const struct tsm_meta *m, const struct tsm_continuous_clauses *c,
+                             struct tsm_str text, struct tsm_buf *warning, struct tsm_err *err);
 
 /* The time from which no shard of q's sources has expired at `now`; INT64_MIN if none expires. */
 int64_t tsm_continuous_kept_from(const struct tsm_continuous_item *q, int64_t now);

@@ -8,7 +8,6 @@
 #include "query/change/row_list.h"
 #include "query/change/row_search.h"
 #include "query/exec/exec.h"
-#include "query/rollup_records.h"
 #include "query/show/show.h"
 #include "base/banned.h"
 
@@ -271,22 +270,8 @@ int tsm_delete_check_tags(const struct tsm_query_options *opt, const struct tsm_
     return rc;
 }
 
-int tsm_delete_tell_rollups(const struct tsm_query_options *opt, const struct tsm_statement *st,
-                            struct tsm_sink *sink, struct tsm_err *err)
-{
-    const struct tsm_query_options reading = reading_options(opt);
-    struct tsm_err unnoted; /* A delete also has to work on a full disk. */
-    if (tsm_records_note_delete(&reading, st, &unnoted) == TSM_OK)
-        return TSM_OK;
-    tsm_err_wrap(&unnoted, TSM_EQUERY, "%s",
-                 tsm_statement_deletes_in_policy(st)
-                     ? "a rollup may compute the deleted values again"
-                     : "a rollup may keep outdated values if you restore these points");
-    return tsm_sink_message(sink, TSM_WARNING(TSM_REASON_NONE, unnoted.msg), err);
-}
-
 int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
-                       const struct tsm_change *c, struct tsm_sink *sink, struct tsm_err *err)
+                       const struct tsm_change *c, struct tsm_err *err)
 {
     const struct tsm_query_options reading = reading_options(q->opt);
     struct tsm_delete_plan plan = {0};
@@ -297,8 +282,6 @@ int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
     f.q.write_memory = q->write_memory;
     int rc = prepare(&f, st, &plan, err);
     tsm_query_ctx_forget(&f.q);
-    if (rc == TSM_OK)
-        rc = tsm_delete_tell_rollups(q->opt, st, sink, err);
     for (size_t i = 0; i < f.n && rc == TSM_OK; i++)
         rc = explain(carry_out(q, &f.changes[i], 0, err), &plan, err);
     tsm_query_ctx_release(&f.q);

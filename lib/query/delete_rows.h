@@ -11,14 +11,9 @@
 #include "query/change/change.h"
 #include "query/context/context.h"
 
-/* c: what tsm_change_of() has made of st. Nothing is deleted before all rows are found. sink gets
- * warnings. */
+/* c: what tsm_change_of() has made of st. Nothing is deleted before all rows are found. */
 int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
-                       const struct tsm_change *c, struct tsm_sink *sink, struct tsm_err *err);
-/* Before a delete or DROP DATABASE: updates the records of rollups. If that fails, sink gets a
- * warning. */
-int tsm_delete_tell_rollups(const struct tsm_query_options *opt, const struct tsm_statement *st,
-                            struct tsm_sink *sink, struct tsm_err *err);
+                       const struct tsm_change *c, struct tsm_err *err);
 /* For a DELETE that is to be carried out by its tags alone: refuses missing names and fields
  * that would match all rows as tags. */
 int tsm_delete_check_tags(const struct tsm_query_options *opt, const struct tsm_statement *st,

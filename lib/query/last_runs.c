@@ -80,7 +80,7 @@ void tsm_last_runs_prune(struct tsm_last_runs *r, const struct tsm_meta *m)
 /* ---- bytes ----------------------------------------------------------------------------------- */
 
 enum { RUN = 1, FILE_MAX = 16 << 20 };
-enum { DATABASE = 1, NAME, LAST, DIGEST, BORN, FRESH, ANCHOR, JUMPED, FIELDS };
+enum { DATABASE = 1, NAME, LAST, DIGEST, BORN, FRESH, ANCHOR, JUMPED, SWEEP_AT, FIELDS };
 
 void tsm_last_runs_encode(const struct tsm_last_runs *r, bool only_changed, struct tsm_buf *out)
 {
@@ -92,7 +92,8 @@ void tsm_last_runs_encode(const struct tsm_last_runs *r, bool only_changed, stru
                                           [BORN] = run->born,
                                           [FRESH] = run->progress.fresh,
                                           [ANCHOR] = (uint64_t)run->progress.anchor,
-                                          [JUMPED] = (uint64_t)run->progress.jumped};
+                                          [JUMPED] = (uint64_t)run->progress.jumped,
+                                          [SWEEP_AT] = (uint64_t)run->sweep_at};
         if (only_changed && !run->changed)
             continue;
         tsm_buf_reset(&bytes);
@@ -131,6 +132,7 @@ static bool take_run(struct tsm_last_runs *r, struct tsm_str bytes)
         return false;
     run.digest = numbers[DIGEST];
     run.born = numbers[BORN];
+    run.sweep_at = (int64_t)numbers[SWEEP_AT];
     run.progress = (struct tsm_run_progress){.last = (int64_t)numbers[LAST],
                                              .fresh = numbers[FRESH] != 0,
                                              .anchor = (int64_t)numbers[ANCHOR],

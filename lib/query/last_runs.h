@@ -13,6 +13,7 @@ struct tsm_last_run {
     uint64_t digest;               /* of the query's text; 0: any text is meant */
     uint64_t born;                 /* index of the entry that created the query; 0: not known */
     struct tsm_run_progress progress;
+    int64_t sweep_at; /* Only for cron: when the next regular sweep is due. */
     /* Not part of the bytes: */
     bool changed; /* since it was stored */
     bool unknown; /* the progress has yet to be found */

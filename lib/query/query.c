@@ -12,6 +12,7 @@
 #include "query/context/admission.h"
 #include "query/plan/complete.h"
 #include "query/context/context.h"
+#include "query/continuous_list.h"
 #include "query/delete_rows.h"
 #include "query/exec/exec.h"
 #include "query/exec/into.h"
@@ -224,8 +225,8 @@ static int run_change(struct tsm_query_ctx *q, const struct tsm_statement *st,
     struct tsm_buf expiry = {0};
     if (rc == TSM_OK && st->kind == TSM_STATEMENT_ALTER_RETENTION_POLICY && st->u.ddl.duration > 0)
         foresee_expiry(q, st, &expiry);
-    if (rc == TSM_OK && st->kind == TSM_STATEMENT_DROP_DATABASE)
-        rc = tsm_delete_tell_rollups(opt, st, sink, err);
+    if (rc == TSM_OK && st->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
+        rc = tsm_continuous_check_new(q->meta, &st->u.continuous, c.text, &expiry, err);
     bool rounded = false;
     if (rc == TSM_OK && st->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
         (void)tsm_continuous_repeated(q->meta, &st->u.continuous, c.text, &rounded);
@@ -234,7 +235,7 @@ static int run_change(struct tsm_query_ctx *q, const struct tsm_statement *st,
         if (st->kind == TSM_STATEMENT_DROP_SHARD && opt->show) /* whoever lists the shards */
             rc = opt->show(opt->show_ctx, st, sink, err);
         else if (tsm_statement_deletes(st))
-            rc = tsm_delete_execute(q, st, &c, sink, err);
+            rc = tsm_delete_execute(q, st, &c, err);
         else
             rc = q->backend->change(q->backend->ctx, &c, err);
     }

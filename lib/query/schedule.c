@@ -162,3 +162,9 @@ int64_t tsm_schedule_ceiling(const struct tsm_schedule *s, int64_t t)
     /* the middle of the next one, whose start a change of local time may move */
     return start == t ? t : tsm_schedule_floor(s, add(add(start, s->interval), s->interval / 2));
 }
+
+int64_t tsm_schedule_next(const struct tsm_schedule *s, int64_t t)
+{
+    int64_t next = tsm_schedule_ceiling(s, add(t, 1));
+    return next > t ? next : add(t, s->interval); /* Local time has gone back. */
+}

@@ -40,5 +40,7 @@ int64_t tsm_schedule_after(const struct tsm_schedule *s, int64_t last);
 /* The last start of an interval that is not after t, and the first that is not before it. */
 int64_t tsm_schedule_floor(const struct tsm_schedule *s, int64_t t);
 int64_t tsm_schedule_ceiling(const struct tsm_schedule *s, int64_t t);
+/* The first start of an interval after t. */
+int64_t tsm_schedule_next(const struct tsm_schedule *s, int64_t t);
 
 #endif

@@ -74,7 +74,8 @@ int tsm_node_change_here(struct tsm_sharding *n, const struct tsm_change *c, str
         tsm_node_confirm_drops(n, false);
     struct tsm_change dated = *c;
     if (st && (st->kind == TSM_STATEMENT_CREATE_DATABASE ||
-               st->kind == TSM_STATEMENT_CREATE_RETENTION_POLICY))
+               st->kind == TSM_STATEMENT_CREATE_RETENTION_POLICY ||
+               st->kind == TSM_STATEMENT_ALTER_RETENTION_POLICY))
         dated.now = tsm_node_time(n->node).now; /* becomes `created`, which proxies compare */
     int rc = why.code && is_taken(n, st, &why) ? tsm_err_set(err, TSM_EBUSY, "%s", why.msg)
                                                : tsm_node_propose_change(n->node, &dated, err);

@@ -106,6 +106,15 @@ int tsm_change_check_rules(const struct tsm_change *c, struct tsm_err *err)
                : tsm_err_set(err, TSM_EQUERY, "this needs a higher level: upgrade all nodes first");
 }
 
+static struct tsm_feature feature_of(const struct tsm_statement *st)
+{
+    if (st->kind == TSM_STATEMENT_ALTER_RETENTION_POLICY && st->u.ddl.has_downsample)
+        return (struct tsm_feature){TSM_LEVEL_SWEEPS, .name = "DOWNSAMPLE"};
+    return st->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY
+               ? tsm_select_feature(st->u.continuous.select)
+               : (struct tsm_feature){0};
+}
+
 int tsm_change_check_proposal(const struct tsm_change *c, uint64_t level, struct tsm_err *err)
 {
     struct tsm_ast ast = {0};
@@ -120,9 +129,10 @@ int tsm_change_check_proposal(const struct tsm_change *c, uint64_t level, struct
     if (c->rows.n && !c->portion.n)
         f = (struct tsm_feature){TSM_LEVEL_WATCHED_ROWS,
                                  .name = "DELETE with a condition on fields"};
-    else if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
-             ast.statements->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
-        f = tsm_select_feature(ast.statements->u.continuous.select);
+    else if (c->start || c->expired)
+        f = (struct tsm_feature){TSM_LEVEL_SWEEPS, .name = "a sweep"};
+    else if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1)
+        f = feature_of(ast.statements);
     tsm_ast_release(&ast);
     if (f.level <= TSM_LEVEL_FLOOR || (uint64_t)f.level <= level)
         return TSM_OK;
@@ -164,6 +174,8 @@ enum {
     CHANGE_SPANS = 41,
     CHANGE_WATCH = 42,
     CHANGE_RESTORED = 43,
+    CHANGE_START = 44,
+    CHANGE_EXPIRED = 45,
 };
 
 void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
@@ -194,6 +206,10 @@ void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
         tsm_pb_put_varint(out, CHANGE_WATCH, c->watch);
     if (c->restored)
         tsm_pb_put_varint(out, CHANGE_RESTORED, 1);
+    if (c->start)
+        tsm_pb_put_varint(out, CHANGE_START, (uint64_t)c->start);
+    if (c->expired)
+        tsm_pb_put_varint(out, CHANGE_EXPIRED, (uint64_t)c->expired);
     if (!c->shard_db.n)
         return;
     tsm_pb_put_bytes(out, CHANGE_SHARD_DB, c->shard_db);
@@ -224,6 +240,10 @@ int tsm_change_decode(const uint8_t *p, size_t len, struct tsm_change *c, struct
             timed = true;
         } else if (f.number == CHANGE_SHARD_START && f.wire == TSM_PB_VARINT) {
             c->shard_start = (int64_t)f.value;
+        } else if (f.number == CHANGE_START && f.wire == TSM_PB_VARINT) {
+            c->start = (int64_t)f.value;
+        } else if (f.number == CHANGE_EXPIRED && f.wire == TSM_PB_VARINT) {
+            c->expired = (int64_t)f.value;
         } else if (f.number == CHANGE_WATCH && f.wire == TSM_PB_VARINT) {
             c->watch = f.value;
         } else if (f.number == CHANGE_EXPIRY && f.wire == TSM_PB_VARINT) {

@@ -26,6 +26,9 @@ struct tsm_change {
     /* CREATE CONTINUOUS QUERY: the user who asks. Empty for an admin, and when nobody has to log
      * in. */
     struct tsm_str owner;
+    /* From level 7 on. With either, CREATE CONTINUOUS QUERY creates nothing, and only gives the
+     * query with its text these times (struct tsm_continuous). */
+    int64_t start, expired;
     /* DROP SHARD: the database and policy that have the shard, and where the shard begins. Empty:
      * there is no such shard. When the change is carried out again, a new shard may have been
      * written at the same place, with the same points. */

@@ -10,6 +10,7 @@
 #include "query/change/change_place.h"
 
 #include "meta/drops.h"
+#include "query/context/downsampled.h"
 #include "base/banned.h"
 
 struct ddl {
@@ -78,6 +79,12 @@ int tsm_statement_check_free(const struct tsm_statement *st, const struct tsm_me
                              struct tsm_err *err)
 {
     const struct tsm_ddl *d = &st->u.ddl;
+    if (st->kind == TSM_STATEMENT_ALTER_RETENTION_POLICY && d->has_downsample) {
+        struct tsm_arena a = {0};
+        int rc = tsm_drops_check(m, d->database, tsm_downsampling_name(&a, d), err);
+        tsm_arena_release(&a);
+        return rc;
+    }
     if (st->kind != TSM_STATEMENT_CREATE_DATABASE &&
         st->kind != TSM_STATEMENT_CREATE_RETENTION_POLICY)
         return TSM_OK;
@@ -99,7 +106,8 @@ static int change_database(struct ddl *run, struct tsm_meta *m, struct tsm_err *
     case TSM_STATEMENT_CREATE_RETENTION_POLICY:
         return tsm_meta_create_rp(m, d->database, &spec, err);
     case TSM_STATEMENT_ALTER_RETENTION_POLICY:
-        return tsm_meta_alter_rp(m, d->database, &spec, err);
+        return d->has_downsample ? tsm_downsampling_alter(m, d, &spec, err)
+                                 : tsm_meta_alter_rp(m, d->database, &spec, err);
     case TSM_STATEMENT_DROP_DATABASE:
         if (notes)
             tsm_drops_note(m, d->database, TSM_STR(""), run->change->index);
@@ -162,7 +170,11 @@ static int create_continuous(struct ddl *run, struct tsm_meta *m, struct tsm_err
     const struct tsm_continuous *old = tsm_continuous_repeated(m, c, run->change->text, &rounded);
     struct tsm_continuous new = {.name = c->name,
                                  .query = old ? old->query : run->change->text,
-                                 .owner = run->change->owner};
+                                 .owner = run->change->owner,
+                                 .start = run->change->start,
+                                 .expired = run->change->expired};
+    if (new.start || new.expired)
+        return tsm_meta_mark_continuous(m, c->database, &new);
     struct tsm_buf text = {0};
     if (run->change->rules.old_catalog) {
         tsm_statement_print(&text, run->st);

@@ -23,6 +23,8 @@ struct tsm_query_ctx {
     struct tsm_finder open_finder; /* of those, by their id */
     uint64_t deletes;              /* how many had ended before those were opened */
     struct tsm_remote *remote;     /* held while one of them has evicted files; else NULL */
+    bool follows; /* The statement reads a downsampled policy, from this time on: */
+    int64_t followed_from;
     /* For EXPLAIN ANALYZE: the monotonic time when planning ended and reading began. The first
      * SELECT that finds 0 here sets it. */
     int64_t planned;

@@ -74,7 +74,7 @@ bool tsm_dimensions_need_rows(struct tsm_run *r)
 {
     const struct tsm_plan *p = r->plan;
     bool mixes = false;
-    for (size_t i = 0; r->q->opt->source && i < p->nunits; i++)
+    for (size_t i = 0; (r->q->opt->source || p->border) && i < p->nunits; i++)
         for (size_t t = 0; t < p->units[i].ntags; t++)
             mixes |= !among(r->series.dims, r->series.ndims, p->units[i].tags[t]);
     return r->nkeys || (mixes && draws_lines(r)) ||

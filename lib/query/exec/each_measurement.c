@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "query/exec/common_columns.h"
+#include "query/exec/follow/follow.h"
 #include "query/exec/meter/ranges.h"
 #include "query/exec/shift_plan.h"
 #include "query/plan/keep_names.h"
@@ -91,7 +92,7 @@ static int list_measurements(struct measurements *m, const struct tsm_compiled *
     struct tsm_run r = {.q = m->q, .c = &copy, .plan = &plan, .shape = &shape, .outer = outer};
     r.nsources = c->stmt->nsources;
     tsm_ranges_of_shards(&r);
-    int code = m->source->open(m->source, &r, err);
+    int code = tsm_follow_open(m->source, &r, err);
     for (size_t i = 0; i < plan.nunits && !code; i++)
         if (tsm_name_set_find(&m->names, plan.units[i].name, 0) == SIZE_MAX)
             tsm_name_set_add(&m->names, tsm_arena_str(&m->arena, plan.units[i].name), 0);

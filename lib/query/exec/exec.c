@@ -1,6 +1,7 @@
 /* query/exec/exec.c: runs a SELECT. */
 #include "query/exec/exec.h"
 
+#include "query/exec/follow/follow.h"
 #include "query/exec/remote/whole.h"
 #include "query/exec/run.h"
 #include "query/exec/shift_plan.h"
@@ -48,6 +49,11 @@ static int run(struct tsm_query_ctx *q, const struct tsm_select *s, bool parsed,
         code = tsm_whole_ask(sole, q->opt, s, sink, &ran, err);
     if (!code && !ran)
         code = tsm_query_ctx_check(q, tsm_run_select(q, s, &c, sink, err), err);
+    if (!code && q->opt->source)
+        code = tsm_follow_check(q, err);
+    if (code == TSM_EMOVED && q->follows) /* It begins anew, with the new border. */
+        tsm_query_ctx_forget(q);
+    q->follows = false;
     tsm_arena_release(&arena);
     return code;
 }

@@ -5,6 +5,7 @@
 #include "query/exec/conflict.h"
 #include "query/exec/dimensions.h"
 #include "query/exec/each_measurement.h"
+#include "query/exec/follow/follow.h"
 #include "query/exec/group/group_keys.h"
 #include "query/exec/remote/evicted.h"
 #include "query/exec/row_fill.h"
@@ -39,7 +40,7 @@ static bool has_too_many_moments(const struct tsm_run *r)
     size_t calls = 0;
     for (size_t i = 0; i < r->shape->ncalls; i++)
         calls += tsm_fold_has_moments(r->shape->calls[i].fn);
-    if (!calls || !c->interval || !(r->subqueries || r->q->opt->source))
+    if (!calls || !c->interval || !(r->subqueries || r->q->opt->source || r->plan->border))
         return false;
     __int128 range = c->tmin > TSM_TIME_MIN ? (__int128)c->tmax - c->tmin : OPEN_DAYS * TSM_DAY;
     return range / c->interval > r->memory / INTERVAL_BYTES / calls;
@@ -366,7 +367,8 @@ static int prepare_sources(struct tsm_run *r, struct tsm_err *err)
         tsm_plan_field(r->plan, own->field, TSM_DATA_BOOLEAN);
     /* integral() takes all series of a group as one, so it needs their merged rows */
     r->subqueries |= r->c->nparts || r->nkeys || meters || (own && own->fn == TSM_FN_INTEGRAL) ||
-                     reads_tag(r) || (source_of(r->q)->by_row && r->shape->ncalls);
+                     reads_tag(r) || tsm_follow_needs_subqueries(r) ||
+                     (source_of(r->q)->by_row && r->shape->ncalls);
     if (r->subqueries && (!meters || meters < r->shape->ncalls)) {
         code = read_measurements(r, err);
         code = code ? code : prepare_ranges(r, err);
@@ -414,7 +416,7 @@ static int prepare(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
         if (c->subqueries[i])
             code = prepare(q, c->subqueries[i], r, &r->inner[i], err);
     if (!code)
-        code = source_of(q)->open(source_of(q), r, err);
+        code = tsm_follow_open(source_of(q), r, err);
     for (unsigned i = 0; i < r->nsources && !code; i++) {
         if (r->inner[i])
             add_unit(r, i);
@@ -493,16 +495,19 @@ static int check_buckets(const struct tsm_run *r, struct tsm_err *err)
                                      (uint64_t)tsm_windows_between(c, first, last) + 1, err);
 }
 
+static tsm_select_fn run_outermost;
+
 /* Reads measurements, from the shards or from another source. */
 static int run_over_source(struct tsm_run *r, struct tsm_err *err)
 {
     const struct tsm_select_source *s = source_of(r->q);
+    const struct tsm_following f = {s, run_outermost};
     if (r->shape->ncalls)
-        return s->fold(s, r, err);
+        return r->plan->border ? tsm_follow_fold(&f, r, err) : s->fold(s, r, err);
     struct tsm_operator *o;
     int code = tsm_project_new(r, &o, err);
     if (!code)
-        code = s->rows(s, r, o, err);
+        code = r->plan->border ? tsm_follow_rows(&f, r, o, err) : s->rows(s, r, o, err);
     if (!code)
         code = o->end(o, err);
     o->free(o);
@@ -544,7 +549,7 @@ static int read_subqueries(struct tsm_run *r, size_t share, struct tsm_series_ta
         return tsm_join_run(r, run_one, share, next, err);
     bool several = count_driving(r) > 1;
     /* If each call reads only one of them, its states take less memory than the rows would. */
-    r->unsorted = several && r->c->stmt->nsources == 1;
+    r->unsorted |= several && r->c->stmt->nsources == 1;
     /* Functions take the groups of keys in any order. For other operators the merge sorts them. */
     bool reorders = tsm_group_keys_reorder(r);
     struct tsm_run *folder = r->c->result || tsm_row_fill_asked(r) ? NULL : r->outer;
@@ -621,6 +626,11 @@ static int read_groups(struct tsm_run *r, struct tsm_operator *next, struct tsm_
     return read_subqueries(r, r->memory, &r->groups, next, err);
 }
 
+static int fold_subqueries(struct tsm_run *r, struct tsm_operator *fold, struct tsm_err *err)
+{
+    return tsm_subquery_fold(r, source_of(r->q), read_groups, fold, err);
+}
+
 static int run_over_subqueries(struct tsm_run *r, size_t share, struct tsm_err *err)
 {
     note_readable(r);
@@ -638,7 +648,8 @@ static int run_over_subqueries(struct tsm_run *r, size_t share, struct tsm_err *
     else if (!code && raw)
         code = read_subqueries(r, share, &r->series, o, err);
     else if (!code)
-        code = tsm_subquery_fold(r, source_of(r->q), read_groups, o, err);
+        code = tsm_follow_subqueries(&(struct tsm_following){source_of(r->q), run_outermost}, r,
+                                     fold_subqueries, o, err);
     if (!code)
         code = o->end(o, err);
     o->free(o);
@@ -664,8 +675,6 @@ static int run_one(struct tsm_run *r, size_t share, struct tsm_err *err)
     code = r->subqueries ? run_over_subqueries(r, share, err) : run_over_source(r, err);
     return result ? tsm_result_end(result, code, err) : code;
 }
-
-static tsm_select_fn run_outermost;
 
 /* The caller frees *r, also after an error. */
 static int prepare_outermost(struct tsm_query_ctx *q, const struct tsm_compiled *c,
@@ -717,7 +726,9 @@ static int run_checked(struct tsm_query_ctx *q, const struct tsm_compiled *c, st
     } else if (conflict == TSM_CONFLICT_LOSES) {
         code = tsm_err_set(err, TSM_EQUERY, "%s", why.msg);
     } else if (!code) {
-        code = sink->rows ? run_prepared(r, sink, err) : tsm_each_describe(r, sink, err);
+        code = tsm_follow_check(q, err); /* The shards of this machine are open now. */
+        if (!code)
+            code = sink->rows ? run_prepared(r, sink, err) : tsm_each_describe(r, sink, err);
     }
     run_free(r);
     return code;

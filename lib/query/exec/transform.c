@@ -158,7 +158,7 @@ int tsm_transform_shards(struct tsm_run *r, bool *done, struct tsm_err *err)
 {
     const struct tsm_call *call = r->shape->calls;
     *done = false;
-    if (r->q->opt->source || !tsm_type_is_number(tsm_type_of(call->arg)))
+    if (r->q->opt->source || r->plan->border || !tsm_type_is_number(tsm_type_of(call->arg)))
         return TSM_OK;
     for (size_t i = 0; i < r->plan->nunits; i++)
         if (r->plan->units[i].evicted) /* stores can filter rows */

@@ -32,6 +32,8 @@ static bool check_node(void *f, const struct tsm_expr *e)
              fn == TSM_FN_CASE || fn == TSM_FN_IS_NULL ? "" : "()");
     if (tsm_expr_aggregates_time(e))
         need(f, TSM_LEVEL_SQL, "an aggregate of the time", "");
+    if (tsm_expr_is_call(e, TSM_CALL_DOWNSAMPLE))
+        note(f, TSM_LEVEL_SWEEPS, TSM_CALL_DOWNSAMPLE, "()");
     if (tsm_expr_rounds_to_digits(e))
         note(f, TSM_LEVEL_FLOOR, "round() with digits", "");
     if (tsm_date_part_text(e))

@@ -68,14 +68,16 @@ struct tsm_unit {
     /* NULL: the unit is the rows of a subquery. tsm_plan_series() replaces it by that of `choice`,
      * which numbers the keys. */
     const struct tsm_shard *shard;
-    struct tsm_str name;           /* measurement, unescaped */
-    unsigned source;               /* number of the source in the statement */
-    unsigned run;                  /* the same for the units of a run, and only for them */
-    bool overlaps;                 /* its run has other units */
-    unsigned machine;              /* which one has it, if several are asked */
-    struct tsm_str shards;         /* in which that machine has these types: exec/conflict.h */
-    bool evicted;                  /* some files of the shard are in a pool */
-    bool numbered;                 /* its series have the hidden tag of a text file's rows */
+    struct tsm_str name;   /* measurement, unescaped */
+    unsigned source;       /* number of the source in the statement */
+    unsigned run;          /* the same for the units of a run, and only for them */
+    bool overlaps;         /* its run has other units */
+    unsigned machine;      /* which one has it, if several are asked */
+    struct tsm_str shards; /* in which that machine has these types: exec/conflict.h */
+    struct tsm_str
+        summaries; /* Not empty: it stands for those in this policy (exec/follow/follow.h). */
+    bool evicted;  /* some files of the shard are in a pool */
+    bool numbered; /* its series have the hidden tag of a text file's rows */
     struct tsm_unit_field *fields; /* ascending by name */
     size_t nfields;
     const struct tsm_str *tags; /* names of all tags, ascending */
@@ -118,8 +120,9 @@ struct tsm_plan {
     size_t nunits, capunits;
     struct tsm_shard_index **indexes; /* per source; NULL for a subquery */
     size_t nindexes;                  /* 0: another plan owns them */
-    bool partial; /* units are missing: these only have all series, fields and types */
-    int64_t tmin; /* shards that end before it are not missing */
+    bool partial;   /* units are missing: these only have all series, fields and types */
+    int64_t tmin;   /* shards that end before it are not missing */
+    int64_t border; /* Units of summaries have the times before it. 0: there are none. */
     struct tsm_plan_needs *needs; /* for tsm_plan_series(); NULL: all units */
     /* for tsm_plan_series(): no other times are read, so dead series are left out; NULL: all */
     const struct tsm_period *period;

@@ -25,7 +25,7 @@ struct tsm_expiry_clock {
     /* For how long the machine may have been off since the clock and `sure` last agreed. */
     int64_t off;
     int64_t even;   /* for how long the clock has gone without a jump */
-    int64_t waited; /* for how long a daemon has run while expired shards waited for a rollup */
+    int64_t waited; /* for how long a daemon has run while expired shards waited for a sweep */
 };
 
 /* The time by which data expire, when the clock says `wall`. */

@@ -18,6 +18,8 @@ struct tsm_meter_rows {
  * track. `series` indexes k->r->series. */
 int tsm_meter_rows_add(struct tsm_meter_rows *k, struct tsm_meter_track *track, uint32_t series,
                        struct tsm_err *err);
+/* Buffers result rows that were made elsewhere, as flushing gives them. */
+int tsm_meter_rows_take(struct tsm_meter_rows *k, const struct tsm_batch *b, struct tsm_err *err);
 /* Passes the buffered rows to k->next in result order, and empties the buffer. */
 int tsm_meter_rows_flush(struct tsm_meter_rows *k, struct tsm_err *err);
 void tsm_meter_rows_release(struct tsm_meter_rows *k);

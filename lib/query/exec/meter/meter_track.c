@@ -116,15 +116,20 @@ static __int128 integer_of(enum tsm_data_type type, union tsm_num v)
     return type == TSM_DATA_INTEGER ? (__int128)v.i : (__int128)v.u;
 }
 
+void tsm_meter_add_number(struct tsm_exact *sum, enum tsm_data_type type, union tsm_num v, int sign,
+                          struct tsm_arena *a)
+{
+    __int128 integer = sign * integer_of(type, v);
+    if (type == TSM_DATA_FLOAT)
+        tsm_exact_add(sum, &(double){sign * v.f}, 1, a);
+    else
+        tsm_exact_add_integer(sum, (int64_t)(integer >> 64), (uint64_t)integer, a);
+}
+
 static void add_reading(struct tsm_meter_track *k, enum tsm_data_type type, union tsm_num v,
                         int sign)
 {
-    struct tsm_exact *sum = &k->cells[k->current].sum;
-    __int128 integer = sign * integer_of(type, v);
-    if (type == TSM_DATA_FLOAT)
-        tsm_exact_add(sum, &(double){sign * v.f}, 1, &k->wide);
-    else
-        tsm_exact_add_integer(sum, (int64_t)(integer >> 64), (uint64_t)integer, &k->wide);
+    tsm_meter_add_number(&k->cells[k->current].sum, type, v, sign, &k->wide);
 }
 
 bool tsm_meter_is_reset(enum tsm_data_type type, union tsm_num before, union tsm_num after)
@@ -172,6 +177,18 @@ static int add_increase(struct tsm_meter_worker *w, struct tsm_meter_track *k, c
         if (k->current != SIZE_MAX)
             add_steps(k, c->meter->type, v + i - 1, end - i + 1);
     }
+    return code;
+}
+
+int tsm_meter_add_summary(struct tsm_meter_worker *w, struct tsm_meter_track *k, int64_t t,
+                          const union tsm_num ends[2], double resets, struct tsm_err *err)
+{
+    int code = enter(w, k, t, err);
+    if (k->current == SIZE_MAX)
+        return code;
+    add_reading(k, w->r->c->meter->type, ends[0], -1);
+    add_reading(k, w->r->c->meter->type, ends[1], 1);
+    add_reading(k, TSM_DATA_FLOAT, (union tsm_num){.f = resets}, 1);
     return code;
 }
 

@@ -58,6 +58,14 @@ int tsm_meter_add_track(struct tsm_meter_worker *w, struct tsm_meter_track *k,
 int tsm_meter_add_ends(struct tsm_meter_worker *w, struct tsm_meter_track *k,
                        struct tsm_meter_point p, struct tsm_meter_point q, struct tsm_err *err);
 
+/* Adds the increase within a stored interval, which begins at t in the query's range. `ends` are its
+ * first and last reading, and `resets` is the sum of its readings before a reset. */
+int tsm_meter_add_summary(struct tsm_meter_worker *w, struct tsm_meter_track *k, int64_t t,
+                          const union tsm_num ends[2], double resets, struct tsm_err *err);
+/* Adds a number of this type to a sum, or subtracts it if sign is -1. */
+void tsm_meter_add_number(struct tsm_exact *sum, enum tsm_data_type type, union tsm_num v, int sign,
+                          struct tsm_arena *a);
+
 /* Whether increase() takes the step between two readings for a reset. */
 bool tsm_meter_is_reset(enum tsm_data_type type, union tsm_num before, union tsm_num after);
 

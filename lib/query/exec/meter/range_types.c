@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "query/exec/conflict.h"
+#include "query/exec/follow/follow.h"
 #include "query/exec/meter/ranges.h"
 #include "query/exec/subquery/join.h"
 #include "query/plan/terms.h"
@@ -178,7 +179,7 @@ static int probe_open(struct probe *probe, const struct tsm_run *r,
     probe->run.nsources = r->c->stmt->nsources;
     probe->c.shard_tmin = range.min;
     probe->c.shard_tmax = range.max;
-    int code = range.min <= range.max ? source->open(source, &probe->run, err) : TSM_OK;
+    int code = range.min <= range.max ? tsm_follow_open(source, &probe->run, err) : TSM_OK;
     for (size_t i = 0; i < r->plan->nunits && !code; i++) {
         const struct tsm_unit *all = &r->plan->units[i];
         if (!r->c->subqueries[all->source])

@@ -374,6 +374,8 @@ int tsm_shards_summaries(struct tsm_run *r, struct tsm_operator *next, bool *ans
     bool enough = tsm_strategy_allows(r, TSM_USE_FILE_SUMMARIES);
     for (size_t i = 0; i < r->plan->nunits && enough; i++)
         enough = are_independent(r->plan->units[i].shard, r->c) &&
+                 (r->c->shard_tmin <= r->c->tmin ||
+                  r->c->shard_tmin <= r->plan->units[i].shard->start) &&
                  !r->plan->units[i].measurement->hidden;
     *answered = false;
     if (!enough)

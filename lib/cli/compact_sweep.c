@@ -1,0 +1,123 @@
+/* cli/compact_sweep.c: without a daemon, tsm-compact makes the last sweep over expired shards. */
+#include "cli/compact.h"
+
+#include "base/time.h"
+#include "query/change/directory.h"
+#include "query/sweep.h"
+#include "store/disk/dir_state.h"
+#include "store/disk/expiry_clock.h"
+#include "base/banned.h"
+
+enum { SWEEP_MEMORY = 1 << 30 };
+
+struct expiring {
+    struct tsm_compact *c;
+    const struct tsm_backend *backend; /* NULL: a daemon makes the sweeps. */
+    struct tsm_meta meta;
+    struct tsm_continuous_list queries;
+    struct tsm_sweeps sweeps;
+    int64_t waited;
+};
+
+static void report(void *compact, const struct tsm_continuous_report *r)
+{
+    struct tsm_compact *c = compact;
+    if (r->warning)
+        tsm_compact_say(c, "continuous query %.*s on %.*s: %s", (int)r->name.n, r->name.p,
+                        (int)r->database.n, r->database.p, r->warning);
+}
+
+/* Whether the shard may go now. If it waits for a sweep that has failed, that is noted. */
+static bool is_released(struct expiring *x, const struct tsm_expired_shard *s)
+{
+    struct tsm_database *db;
+    struct tsm_rp *rp;
+    struct tsm_shard_group *g;
+    struct tsm_err why = {0};
+    if (s->deleted || !tsm_meta_find_shard(&x->meta, s->shard, &db, &rp, &g))
+        return true;
+    for (const struct tsm_continuous_item *q = x->queries.items;
+         q < x->queries.items + x->queries.n; q++) {
+        const struct tsm_sweep *sweep = tsm_sweeps_find(&x->sweeps, q);
+        if (!tsm_sweep_reads(q, rp))
+            continue;
+        if (!sweep)
+            return false;
+        if (tsm_sweep_holds(q, &sweep->verdict, rp, g, x->c->expiry_time, x->waited, &why)) {
+            tsm_compact_note(x->c, "retention", why.code == TSM_ELOCKED ? why.code : TSM_EIO, &why);
+            return false;
+        }
+        if (why.code)
+            tsm_compact_say(x->c, "warning: %s", why.msg);
+    }
+    if (!x->backend || tsm_sweeps_expire(x->backend, &x->queries, rp, g->end, &why) == TSM_OK)
+        return true;
+    tsm_compact_note(x->c, "retention", why.code, &why);
+    return false;
+}
+
+/* Moves the shards that may go to the front. One that waits holds back the rest of its policy. */
+static size_t choose_released(struct expiring *x, struct tsm_expired_shard *shards, size_t n)
+{
+    struct tsm_expired_shard held = {0};
+    size_t released = 0;
+    for (size_t i = 0; i < n; i++) {
+        const struct tsm_expired_shard s = shards[i];
+        if ((!s.deleted && tsm_str_eq(s.db, held.db) && tsm_str_eq(s.rp, held.rp)) ||
+            !is_released(x, &s)) {
+            held = s;
+            continue;
+        }
+        memmove(shards + released + 1, shards + released, (i - released) * sizeof s);
+        shards[released++] = s;
+    }
+    return released;
+}
+
+/* A tool cannot tell for how long shards have waited, so each run that leaves some counts a day. */
+static int sweep_and_choose(struct expiring *x, struct tsm_expired_shard *shards, size_t *n,
+                            struct tsm_err *err)
+{
+    struct tsm_compact *c = x->c;
+    const struct tsm_damage strict = {0};
+    const struct tsm_directory_options place = {c->fs,        c->common.data, c->program->name,
+                                                SWEEP_MEMORY, c->jobs,        &strict};
+    struct tsm_directory *directory = tsm_directory_new(&place);
+    const struct tsm_query_options query = {
+        .fs = c->fs,
+        .backend = x->backend = tsm_directory_backend(directory),
+        .jobs = c->jobs,
+        .memory = SWEEP_MEMORY};
+    const struct tsm_continuous_options opt = {.query = &query, .report = report, .ctx = c};
+    const size_t all = *n;
+    tsm_sweeps_prepare(&x->sweeps, &opt, NULL, c->expiry_time);
+    /* is_released() names the failures. */
+    (void)tsm_sweeps_finish(&x->sweeps, &opt, NULL, c->expiry_time, c->expiry_time, NULL);
+    x->waited = tsm_expiry_add_wait(c->fs, c->common.data, 0);
+    *n = choose_released(x, shards, all);
+    tsm_expiry_add_wait(c->fs, c->common.data, *n < all ? TSM_DAY : -x->waited);
+    tsm_sweeps_release(&x->sweeps);
+    return tsm_directory_close(directory, err);
+}
+
+int tsm_compact_sweep(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t *n,
+                      struct tsm_err *err)
+{
+    struct expiring x = {.c = c};
+    const size_t all = *n;
+    int rc = all ? tsm_meta_load(c->fs, c->common.data, &x.meta, err) : TSM_OK;
+    tsm_continuous_list_read(&x.meta, &x.queries);
+    *n = choose_released(&x, shards, all);
+    if (*n < all && !c->beside_daemon && x.meta.map.ngroups <= 1 &&
+        tsm_dir_classify(c->fs, c->common.data, TSM_DIR_MEMBER, NULL) == TSM_OK) {
+        size_t rest = all - *n;
+        rc = sweep_and_choose(&x, shards + *n, &rest, err);
+        *n += rest;
+    } else if (*n < all && !c->common.quiet) {
+        tsm_compact_say(c, "expired shards are left to tsm-raftd, which sweeps them first: %zu",
+                        all - *n);
+    }
+    tsm_continuous_list_release(&x.queries);
+    tsm_meta_release(&x.meta);
+    return rc;
+}

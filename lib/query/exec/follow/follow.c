@@ -1,0 +1,334 @@
+/* query/exec/follow/follow.c: decides what summaries answer, and joins that with the raw points. */
+#include "query/exec/follow/summaries.h"
+
+#include "base/alloc.h"
+#include "base/time.h"
+#include "query/exec/meter/ranges.h"
+#include "base/banned.h"
+
+/* ---- the raw points -------------------------------------------------------------------------- */
+
+/* Leaves the plan as the source has opened it, and lets it read no point before `from`. A meter
+ * still takes an earlier reading into account. */
+static void keep_raw(struct tsm_run *r, int64_t from)
+{
+    struct tsm_plan *p = r->plan;
+    int64_t *start = r->c->meter ? &r->c->tmin : &r->c->shard_tmin;
+    size_t n = 0;
+    tsm_plan_note_types(p);
+    for (size_t i = 0; i < p->nunits; i++)
+        if (!p->units[i].summaries.n)
+            p->units[n++] = p->units[i];
+    p->asked = p->nunits = n;
+    p->border = 0;
+    *start = *start > from ? *start : from;
+}
+
+/* Takes the summaries out of the plan, whose raw points then begin at the border. */
+static struct tsm_summarized split(const struct tsm_following *f, struct tsm_run *r)
+{
+    const struct tsm_plan *p = r->plan;
+    struct tsm_summarized s = {f, r, r->shape->condition, .tmin = r->c->tmin, .border = p->border};
+    s.units = tsm_arena_alloc(&r->arena, p->nunits * sizeof *s.units);
+    for (size_t i = 0; i < p->nunits; i++)
+        if (p->units[i].summaries.n)
+            s.units[s.n++] = p->units[i];
+    keep_raw(r, s.border);
+    return s;
+}
+
+static bool find_field(void *found, const struct tsm_expr *e)
+{
+    *(bool *)found |= e->kind == TSM_EXPR_VAR && e->u.var.type != TSM_DATA_TAG &&
+                      e->u.var.type != TSM_DATA_UNKNOWN;
+    return true;
+}
+
+static bool tests_fields(const struct tsm_run *r)
+{
+    bool found = false;
+    tsm_expr_walk(r->shape->condition, find_field, &found);
+    return found;
+}
+
+/* A measurement of r whose summaries have a field that r reads; or NULL. */
+static const struct tsm_unit *find_summarized(const struct tsm_run *r)
+{
+    const struct tsm_plan *p = r->plan;
+    for (const struct tsm_unit *u = p->units; u < p->units + p->nunits; u++)
+        for (size_t i = 0; u->summaries.n && i < p->nfields; i++)
+            if (tsm_unit_field_find(u, p->fields[i].name))
+                return u;
+    return NULL;
+}
+
+/* Whether a row of r may stand for many points, so that it does not show which are missing. */
+static bool combines_points(const struct tsm_run *r)
+{
+    for (const struct tsm_call *c = r->shape->calls; c && c < r->shape->calls + r->shape->ncalls;
+         c++) {
+        if (c->fn != TSM_FN_RAW)
+            return true;
+        for (size_t i = 0; i < c->nsteps; i++)
+            if (c->steps[i].fn == TSM_FN_CUMULATIVE_SUM || c->steps[i].fn == TSM_FN_SAMPLE)
+                return true;
+    }
+    return false;
+}
+
+/* For what summaries cannot answer: sets *from to where the first interval begins that has all its
+ * raw points. Without intervals the lack of the others would not show, so that is an error. */
+static int find_whole_intervals(const struct tsm_run *r, int64_t *from, struct tsm_err *err)
+{
+    char text[TSM_TIME_TEXT_MAX];
+    const struct tsm_unit *u = find_summarized(r);
+    bool hidden = false;
+    *from = r->plan->border;
+    if (!u || tsm_range_asked(r).min >= *from)
+        return TSM_OK;
+    for (const struct tsm_run *o = r; o; o = o->outer) {
+        if (combines_points(o)) {
+            struct tsm_window w = tsm_window_at(o->c, *from);
+            hidden = !o->c->interval || o->shape->calls->fn == TSM_FN_RAW;
+            *from = !hidden && w.start < *from ? w.end : *from;
+        }
+        hidden = hidden && !o->c->searches;
+    }
+    int n = (int)tsm_format_rfc3339(text, r->plan->border);
+    return !hidden
+               ? TSM_OK
+               : tsm_err_set(err, TSM_EQUERY,
+                             "this query needs raw points, but the older ones of %.*s are "
+                             "downsampled: add WHERE time >= '%.*s'. Earlier times answer count, "
+                             "sum, mean, min, max, spread, first, last and increase of a field, "
+                             "with conditions on tags",
+                             (int)u->name.n, u->name.p, n, text);
+}
+
+static int keep_whole_intervals(struct tsm_run *r, struct tsm_err *err)
+{
+    int64_t from;
+    int code = find_whole_intervals(r, &from, err);
+    keep_raw(r, from);
+    return code;
+}
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+int tsm_follow_rows(const struct tsm_following *f, struct tsm_run *r, struct tsm_operator *next,
+                    struct tsm_err *err)
+{
+    if (r->c->meter && r->c->meter->fn == TSM_FN_INCREASE && !r->nkeys && !tests_fields(r)) {
+        const struct tsm_summarized stored = split(f, r);
+        return tsm_summaries_increase(&stored, next, err);
+    }
+    int code = keep_whole_intervals(r, err);
+    return code ? code : f->source->rows(f->source, r, next, err);
+}
+
+/* ---- functions over measurements ------------------------------------------------------------- */
+
+/* Passes the states of the raw points on. */
+struct raw_states {
+    struct tsm_operator op; /* first */
+    struct tsm_run *r;
+    struct tsm_operator *fold;
+    int64_t whole_from; /* Calls that summaries do not answer get no earlier values. */
+};
+
+static int take_raw_state(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err)
+{
+    const struct raw_states *k = (struct raw_states *)o;
+    struct tsm_run *r = k->r;
+    struct tsm_batch own = *b;
+    struct tsm_cells *columns = tsm_realloc_array(NULL, b->ncolumns + 1, sizeof *columns);
+    uint32_t group = b->group ? 0 : b->series[0];
+    size_t skipped = 0;
+    if (b->group) {
+        const struct tsm_series_head head = tsm_group_head(r, b->group);
+        group = tsm_series_number_of(&r->groups, &head);
+    }
+    if (r->c->interval && !tsm_summaries_answer(r, &r->shape->calls[b->state - 1])) {
+        for (size_t i = 0; i < b->n; i++)
+            own.n -= b->columns->v.i[i] < k->whole_from;
+        skipped = r->c->descending ? 0 : b->n - own.n;
+    }
+    for (size_t i = 0; i < b->ncolumns; i++)
+        columns[i] = tsm_cells_from(b->columns[i], skipped);
+    own.columns = columns;
+    own.series = &group;
+    int code = own.n ? k->fold->take(k->fold, &own, err) : TSM_OK;
+    tsm_free(columns);
+    return code;
+}
+
+/* A call is computed only if a unit with series has its field, and no series is listed yet. */
+static int begin_fold(struct tsm_run *r, struct tsm_agg *calls, struct tsm_operator **fold,
+                      struct tsm_err *err)
+{
+    struct tsm_plan *p = r->plan;
+    struct tsm_unit *own = p->units;
+    p->units = tsm_realloc_array(NULL, p->nunits, sizeof *own);
+    for (size_t i = 0; i < p->nunits; i++) {
+        p->units[i] = own[i];
+        p->units[i].nseries = 1;
+        tsm_unit_find_readable(&p->units[i], p);
+    }
+    r->parts = 2; /* the raw points, and the summaries */
+    int code = tsm_fold_new(r, fold, err);
+    code = code ? code : tsm_agg_init(calls, r, err);
+    r->parts = 0;
+    tsm_free(p->units);
+    p->units = own;
+    return code;
+}
+
+int tsm_follow_fold(const struct tsm_following *f, struct tsm_run *r, struct tsm_err *err)
+{
+    const struct tsm_shape *s = r->shape;
+    struct raw_states raw = {.op.take = take_raw_state, .r = r};
+    struct tsm_agg calls = {0};
+    size_t answered = 0, others = 0;
+    for (const struct tsm_call *c = s->calls; c < s->calls + s->ncalls; c++)
+        *(tsm_summaries_answer(r, c) ? &answered : &others) += c->index != SIZE_MAX;
+    if (!answered || tests_fields(r) || !find_summarized(r)) {
+        int code = keep_whole_intervals(r, err);
+        return code ? code : f->source->fold(f->source, r, err);
+    }
+    int code = others ? find_whole_intervals(r, &raw.whole_from, err) : TSM_OK;
+    code = code ? code : begin_fold(r, &calls, &raw.fold, err);
+    const struct tsm_summarized stored = split(f, r);
+    r->unsorted = true;
+    if (!code && r->c->shard_tmin <= r->c->shard_tmax)
+        code = f->source->states(f->source, r, &raw.op, err);
+    for (size_t i = 0; i < s->ncalls && !code; i++) {
+        const struct tsm_summary_reader k = {&stored,
+                                             {s->calls[i].field, s->calls[i].arg},
+                                             .tmin = TSM_TIME_MIN,
+                                             .tmax = TSM_TIME_MAX};
+        if (tsm_summaries_answer(r, &s->calls[i]))
+            code = tsm_summaries_give(k, &calls, i, (unsigned)r->nsources, raw.fold, err);
+    }
+    code = code || !r->q->opt->source ? code : tsm_follow_check(r->q, err);
+    if (calls.calls)
+        tsm_agg_release(&calls);
+    return tsm_state_fold_end(&(struct tsm_state_fold){.fold = raw.fold}, code, err);
+}
+
+/* ---- functions over plain subqueries --------------------------------------------------------- */
+
+/* The field of a measurement that the subquery b gives to a call as it is; or NULL. */
+static const struct tsm_expr *field_for(const struct tsm_run *b, const struct tsm_call *call)
+{
+    for (size_t i = 1; i < b->shape->nshown; i++) {
+        const struct tsm_out_column *c = &b->shape->columns[i];
+        const struct tsm_expr *e = tsm_expr_bare(c->expr);
+        if (tsm_str_eq(c->name, call->field))
+            return e->kind == TSM_EXPR_VAR && !c->program && e->u.var.type != TSM_DATA_TAG &&
+                           tsm_data_type_converts(e->u.var.type, call->arg)
+                       ? e
+                       : NULL;
+    }
+    return NULL;
+}
+
+static bool has_column(const struct tsm_run *b, struct tsm_str name)
+{
+    for (size_t i = 1; i < b->shape->nshown; i++)
+        if (tsm_str_eq(b->shape->columns[i].name, name) && b->shape->columns[i].type != TSM_NONE)
+            return true;
+    return false;
+}
+
+struct filter_check {
+    const struct tsm_run *b;
+    bool only_tags;
+};
+
+/* Gives a name in the outer SELECT's condition the type of a tag, if it stands for that tag. */
+static bool type_tag(void *check, const struct tsm_expr *e)
+{
+    struct filter_check *k = check;
+    if (e->kind != TSM_EXPR_VAR)
+        return true;
+    const struct tsm_shape *s = k->b->shape;
+    bool is_tag = tsm_names_find(k->b->series.dims, k->b->series.ndims, e->u.var.name) != SIZE_MAX;
+    for (size_t i = s->nshown; --i > 0;)
+        if (tsm_str_eq(s->heads[i].name, e->u.var.name))
+            is_tag = s->heads[i].role == TSM_ROLE_TAG &&
+                     tsm_str_eq(tsm_expr_bare(s->columns[i].expr)->u.var.name, e->u.var.name);
+    ((struct tsm_expr *)e)->u.var.type = TSM_DATA_TAG;
+    k->only_tags &= is_tag;
+    return true;
+}
+
+/* Whether summaries answer all calls of r that read the subquery b. If so, *condition is what both
+ * ask of the series. */
+static bool stands_for_rows(const struct tsm_run *r, struct tsm_run *b, struct tsm_expr **condition)
+{
+    struct filter_check k = {b, true};
+    struct tsm_expr *filter = tsm_expr_copy(&b->arena, b->filter), *own = b->shape->condition;
+    tsm_expr_walk(filter, type_tag, &k);
+    if (!tsm_gives_plain_rows(b) || !k.only_tags || r->nkeys || b->nkeys || tests_fields(b))
+        return false;
+    for (const struct tsm_call *c = r->shape->calls; c < r->shape->calls + r->shape->ncalls; c++)
+        if (tsm_call_reads(r, c, b) && has_column(b, c->field) &&
+            (!tsm_summaries_answer(r, c) || !field_for(b, c)))
+            return false;
+    *condition = filter && own ? tsm_expr_binary(&b->arena, TSM_TOK_AND, own, filter)
+                 : filter      ? filter
+                               : own;
+    return true;
+}
+
+/* i: the number of the subquery. */
+static int give_summarized(const struct tsm_summarized *stored, const struct tsm_agg *calls,
+                           unsigned i, struct tsm_operator *fold, struct tsm_err *err)
+{
+    const struct tsm_run *r = calls->r, *b = stored->r;
+    int code = TSM_OK;
+    for (size_t c = 0; b && c < calls->ncalls && !code; c++) {
+        const struct tsm_call *call = &r->shape->calls[c];
+        const struct tsm_expr *field = field_for(b, call);
+        if (!field || !tsm_call_reads(r, call, b))
+            continue;
+        struct tsm_summary_reader k = {stored, {field->u.var.name, call->arg}, .parts = 0};
+        k.tmin = stored->tmin > b->rows_min ? stored->tmin : b->rows_min;
+        k.tmax = b->c->tmax < b->rows_max ? b->c->tmax : b->rows_max;
+        code = tsm_summaries_give(k, calls, c, i, fold, err);
+    }
+    return code;
+}
+
+/* A state has to be in the order of the answer, so the summaries come first or last. */
+int tsm_follow_subqueries(const struct tsm_following *f, struct tsm_run *r,
+                          tsm_follow_read_fn *read, struct tsm_operator *fold, struct tsm_err *err)
+{
+    struct tsm_summarized *all = NULL;
+    struct tsm_agg calls = {0};
+    int code = TSM_OK;
+    for (size_t i = 0; i < r->nsources && !code; i++) {
+        struct tsm_run *b = r->inner[i];
+        struct tsm_expr *condition;
+        if (!tsm_run_reads(r, b) || !b->plan->border || b->c->meter || b->shape->ncalls ||
+            (b->subqueries && !tsm_gives_plain_rows(b)))
+            continue;
+        if (r->c->meter || tsm_transforms_rows(r) || !stands_for_rows(r, b, &condition)) {
+            code = keep_whole_intervals(b, err);
+            continue;
+        }
+        all = all ? all : tsm_arena_calloc(&r->arena, r->nsources * sizeof *all);
+        all[i] = split(f, b);
+        all[i].condition = condition;
+    }
+    if (code || !all)
+        return code ? code : read(r, fold, err);
+    r->unsorted = true;
+    code = tsm_agg_init(&calls, r, err);
+    code = code || !r->c->descending ? code : read(r, fold, err);
+    for (unsigned i = 0; i < r->nsources && !code; i++)
+        code = give_summarized(&all[i], &calls, i, fold, err);
+    code = code || r->c->descending ? code : read(r, fold, err);
+    tsm_agg_release(&calls);
+    return code;
+}

@@ -1,0 +1,38 @@
+/*
+ * query/exec/follow/follow.h: a SELECT follows a downsampled policy into its summaries.
+ *
+ * Functions read the times before a border from the summaries (query/context/downsampled.h), and
+ * the rest from raw points. A summary is a partial state, like those that another machine sends.
+ * What summaries cannot answer has only the raw points: its old intervals are empty, or it fails.
+ */
+#ifndef TSM_QUERY_FOLLOW_H
+#define TSM_QUERY_FOLLOW_H
+
+#include "query/exec/meter/look_back.h"
+#include "query/exec/source.h"
+
+/* As source->open(). If a function may need times before a border, it also adds a unit for each
+ * measurement that has summaries there, with the names of the raw fields, and sets plan->border. */
+int tsm_follow_open(const struct tsm_select_source *source, struct tsm_run *r, struct tsm_err *err);
+/* Whether the measurements of r have to be read one by one, as they are in several policies. */
+bool tsm_follow_needs_subqueries(const struct tsm_run *r);
+/* TSM_EMOVED: raw points that the statement may read have expired since it read the catalog. */
+int tsm_follow_check(struct tsm_query_ctx *q, struct tsm_err *err);
+
+struct tsm_following {
+    const struct tsm_select_source *source; /* of the raw points */
+    tsm_select_fn *select;
+};
+
+/* These two replace fold() and rows() of the source, for a SELECT whose plan has a border. */
+int tsm_follow_fold(const struct tsm_following *f, struct tsm_run *r, struct tsm_err *err);
+int tsm_follow_rows(const struct tsm_following *f, struct tsm_run *r, struct tsm_operator *next,
+                    struct tsm_err *err);
+
+/* For functions over subqueries, whose operator is `fold`. Gives it the summaries that stand for the
+ * old rows of plain subqueries, and calls read() for all other rows. */
+typedef int tsm_follow_read_fn(struct tsm_run *r, struct tsm_operator *fold, struct tsm_err *err);
+int tsm_follow_subqueries(const struct tsm_following *f, struct tsm_run *r,
+                          tsm_follow_read_fn *read, struct tsm_operator *fold, struct tsm_err *err);
+
+#endif

@@ -1,0 +1,133 @@
+/* query/exec/follow/read.c: reads summaries by a hidden SELECT of their parts, with GROUP BY *. So
+ * they come from wherever raw points do: shards, other machines or a pool. */
+#include "query/exec/follow/summaries.h"
+
+#include "base/alloc.h"
+#include "query/plan/compile_impl.h"
+#include "base/banned.h"
+
+struct reading {
+    struct tsm_sink sink; /* first */
+    struct tsm_summary_reader *k;
+    unsigned source;
+    enum tsm_summary_part parts[TSM_SUMMARY_FIELDS]; /* of the columns after the time */
+    size_t nparts;
+    bool skipped; /* a row that is no whole summary */
+};
+
+struct tsm_str tsm_summaries_tag(const struct tsm_series_head *head, struct tsm_str key)
+{
+    for (size_t i = 0; i < head->ntags; i++)
+        if (tsm_str_eq(head->tags[i].key, key))
+            return head->tags[i].value;
+    return TSM_STR("");
+}
+
+uint32_t tsm_summaries_number(struct tsm_series_table *t, size_t n,
+                              const struct tsm_series_head *head)
+{
+    struct tsm_str *values = tsm_realloc_array(NULL, t->ndims + 1, sizeof *values);
+    for (size_t i = 0; i < t->ndims; i++)
+        values[i] = i < n ? tsm_summaries_tag(head, t->dims[i]) : TSM_STR("");
+    uint32_t number = tsm_series_number(t, head->name, values);
+    tsm_free(values);
+    return number;
+}
+
+static int begin_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
+{
+    const struct reading *x = (struct reading *)s;
+    (void)err;
+    x->k->series(x->k, head, x->source);
+    return TSM_OK;
+}
+
+static int take_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
+{
+    struct reading *x = (struct reading *)s;
+    union tsm_num parts[TSM_SUMMARY_FIELDS] = {[TSM_SUMMARY_COUNT].i = 1};
+    int code = TSM_OK;
+    for (size_t row = 0; row < rows->n && !code; row++) {
+        bool whole = true;
+        for (size_t i = 0; i < x->nparts && whole; i++) {
+            const struct tsm_cells *c = &rows->columns[i + 1];
+            whole = c->type != TSM_NONE && !(c->nulls && c->nulls[row]);
+            if (whole && c->type == TSM_STRING)
+                parts[x->parts[i]].s = &c->v.s[row];
+            else if (whole)
+                parts[x->parts[i]].u = c->type == TSM_BOOLEAN ? c->v.b[row] : c->v.u[row];
+        }
+        if (whole && parts[TSM_SUMMARY_COUNT].i > 0)
+            code = x->k->take(x->k, rows->columns->v.i[row], parts, err);
+        else
+            x->skipped = true;
+    }
+    return code;
+}
+
+static struct tsm_select_field column_of(struct tsm_arena *a, const struct tsm_summary_reader *k,
+                                         enum tsm_summary_part part)
+{
+    bool whole = part == TSM_SUMMARY_COUNT || part == TSM_SUMMARY_FIRST_TIME ||
+                 part == TSM_SUMMARY_LAST_TIME;
+    struct tsm_expr *e = tsm_expr_new(a, TSM_EXPR_VAR);
+    e->u.var.name = k->parts ? tsm_summary_name(a, part, k->field.name) : k->field.name;
+    e->u.var.type = whole                     ? TSM_DATA_INTEGER
+                    : part >= TSM_SUMMARY_SUM ? TSM_DATA_FLOAT
+                                              : k->field.type;
+    return (struct tsm_select_field){.expr = e};
+}
+
+static int read_unit(struct reading *x, const struct tsm_unit *u, bool limited, struct tsm_err *err)
+{
+    const struct tsm_summary_reader *k = x->k;
+    const struct tsm_run *r = k->from->r;
+    const struct tsm_source *own = &r->c->stmt->sources[u->source];
+    struct tsm_arena a = {0};
+    struct tsm_source source = {own->database, k->parts ? u->summaries : own->rp, .name = u->name};
+    struct tsm_select_field fields[TSM_SUMMARY_FIELDS];
+    struct tsm_expr *all = tsm_expr_new(&a, TSM_EXPR_WILDCARD);
+    const struct tsm_select s = {.sources = &source, .nsources = 1, .limit = limited, .raw = true};
+    struct tsm_compiled c = {.arena = &a,
+                             .stmt = &s,
+                             .fields = fields,
+                             .nfields = x->nparts,
+                             .time_name = TSM_STR("time"),
+                             .condition = k->from->condition,
+                             .tmin = k->tmin,
+                             .tmax = k->parts && k->tmax >= k->from->border ? k->from->border - 1
+                                                                            : k->tmax,
+                             .dimensions = &all,
+                             .ndimensions = 1,
+                             .descending = k->wanted == TSM_WANTS_LAST,
+                             .subqueries = &(struct tsm_compiled *){NULL}};
+    for (size_t i = 0; i < x->nparts; i++)
+        fields[i] = column_of(&a, k, x->parts[i]);
+    tsm_compile_limits(&c);
+    x->source = u->source;
+    x->skipped = false;
+    int code = c.tmin <= c.tmax ? k->from->following->select(r->q, &c, &x->sink, err) : TSM_OK;
+    tsm_arena_release(&a);
+    return code;
+}
+
+int tsm_summaries_read(struct tsm_summary_reader *k, struct tsm_err *err)
+{
+    struct reading x = {{.series_begin = begin_series, .rows = take_rows}, .k = k};
+    const unsigned parts = k->parts ? k->parts | TSM_SUMMARY_BIT(COUNT) : TSM_SUMMARY_BIT(FIRST);
+    const struct tsm_unit *done = NULL, *end = k->from->units + k->from->n;
+    int code = TSM_OK;
+    for (enum tsm_summary_part part = 0; part < TSM_SUMMARY_FIELDS; part++)
+        if (parts >> part & 1)
+            x.parts[x.nparts++] = part;
+    for (const struct tsm_unit *u = k->from->units; u < end && !code; u++) {
+        if (!tsm_unit_field_find(u, k->field.name) ||
+            (done && done->source == u->source && tsm_str_eq(done->name, u->name)))
+            continue;
+        done = u;
+        code = read_unit(&x, u, k->wanted != TSM_WANTS_ALL, err);
+        if (!code && k->wanted != TSM_WANTS_ALL && x.skipped)
+            code = read_unit(&x, u, false, err);
+    }
+    return code;
+}

@@ -1,0 +1,61 @@
+/* query/exec/follow/summaries.h: reads the summaries of a field, and makes of them what functions
+ * need. Private to this folder. */
+#ifndef TSM_QUERY_FOLLOW_SUMMARIES_H
+#define TSM_QUERY_FOLLOW_SUMMARIES_H
+
+#include "query/context/downsampled.h"
+#include "query/exec/aggregate/aggregate.h"
+#include "query/exec/follow/follow.h"
+
+#define TSM_SUMMARY_BIT(part) (1U << TSM_SUMMARY_##part)
+
+enum tsm_summaries_wanted { TSM_WANTS_ALL, TSM_WANTS_FIRST, TSM_WANTS_LAST };
+
+/* Where the summaries of a SELECT's measurements are. */
+struct tsm_summarized {
+    const struct tsm_following *following;
+    struct tsm_run *r;          /* It names the measurements. */
+    struct tsm_expr *condition; /* on tags and times, with types; or NULL */
+    struct tsm_unit *units;     /* those of the plan that stand for summaries */
+    size_t n;
+    int64_t tmin,
+        border; /* tmin: where the range of r began before it was left to the raw points */
+};
+
+/* A reading of one field, series by series. */
+struct tsm_summary_reader {
+    const struct tsm_summarized *from;
+    struct tsm_plan_field field;
+    /* A bit for each part that is needed besides the count. With none, the field's raw points are
+     * read instead, as the part TSM_SUMMARY_FIRST. */
+    unsigned parts;
+    int64_t tmin, tmax;               /* of the starts of the intervals */
+    enum tsm_summaries_wanted wanted; /* of each series; more may come, and then in any order */
+    /* source: its number in `from`. */
+    void (*series)(struct tsm_summary_reader *k, const struct tsm_series_head *head,
+                   unsigned source);
+    int (*take)(struct tsm_summary_reader *k, int64_t t, const union tsm_num *parts,
+                struct tsm_err *err);
+};
+
+/* read.c */
+int tsm_summaries_read(struct tsm_summary_reader *k, struct tsm_err *err);
+/* The value of a tag in the head of a series; empty if it has none. */
+struct tsm_str tsm_summaries_tag(const struct tsm_series_head *head, struct tsm_str key);
+/* The number of that series in a table. Dimensions from `n` on are left empty. */
+uint32_t tsm_summaries_number(struct tsm_series_table *t, size_t n,
+                              const struct tsm_series_head *head);
+
+/* states.c: whether summaries answer this call of r. */
+bool tsm_summaries_answer(const struct tsm_run *r, const struct tsm_call *call);
+/* Gives `fold` the states of a call, which reads k->field. The caller sets `from`, `field` and the range.
+ * source: the number that the first source of k->from has for `fold`. */
+int tsm_summaries_give(struct tsm_summary_reader k, const struct tsm_agg *a, size_t call,
+                       unsigned source, struct tsm_operator *fold, struct tsm_err *err);
+
+/* increase.c: gives the rows of the hidden subquery of increase(), from->r, whose own reading begins
+ * at the border. */
+int tsm_summaries_increase(const struct tsm_summarized *from, struct tsm_operator *next,
+                           struct tsm_err *err);
+
+#endif

@@ -1,0 +1,137 @@
+/* query/exec/follow/units.c: adds the measurements that have summaries to a plan. */
+#include "query/exec/follow/summaries.h"
+
+#include "base/alloc.h"
+#include "base/time.h"
+#include "base/banned.h"
+
+static bool feeds_function(const struct tsm_run *r)
+{
+    return r && (r->c->ncalls || r->c->meter || feeds_function(r->outer));
+}
+
+static const struct tsm_rp *policy_of(const struct tsm_run *r, const struct tsm_source *s,
+                                      const struct tsm_database **db)
+{
+    const struct tsm_query_options *o = r->q->opt;
+    *db = tsm_meta_database(r->q->meta, s->database.n ? s->database : o->database);
+    return *db && !s->subquery ? tsm_meta_rp(*db, s->rp.n ? s->rp : o->rp) : NULL;
+}
+
+/* Every summary has a last value, in the type of its field. */
+static struct tsm_unit as_raw(struct tsm_arena *a, const struct tsm_unit *u)
+{
+    struct tsm_unit raw = {.name = tsm_arena_str(a, u->name), .ntags = u->ntags, .nseries = 1};
+    struct tsm_str *tags = tsm_arena_alloc(a, (u->ntags + 1) * sizeof *tags), name;
+    raw.fields = tsm_arena_alloc(a, (u->nfields + 1) * sizeof *raw.fields);
+    for (size_t i = 0; i < u->nfields; i++) {
+        if (tsm_summary_part_of(u->fields[i].name, &name) != TSM_SUMMARY_LAST)
+            continue;
+        raw.fields[raw.nfields] = u->fields[i];
+        raw.fields[raw.nfields++].name = tsm_arena_str(a, name);
+    }
+    for (size_t i = 0; i < u->ntags; i++)
+        tags[i] = tsm_arena_str(a, u->tags[i]);
+    raw.tags = tags;
+    return raw;
+}
+
+/* Units are ordered by source, name and time, so those of summaries come before the raw ones. */
+static void insert_units(struct tsm_plan *p, const struct tsm_plan *stored, unsigned source,
+                         struct tsm_str policy)
+{
+    size_t old = p->nunits;
+    p->nunits += stored->nunits;
+    TSM_GROW(p->units, p->nunits, p->capunits);
+    for (size_t to = p->nunits, left = stored->nunits; left;) {
+        const struct tsm_unit *u = &stored->units[left - 1], *raw = old ? &p->units[old - 1] : NULL;
+        if (raw && (raw->source > source ||
+                    (raw->source == source && tsm_str_cmp(raw->name, u->name) >= 0))) {
+            p->units[--to] = p->units[--old];
+            continue;
+        }
+        p->units[--to] = as_raw(&p->arena, u);
+        p->units[to].source = source;
+        p->units[to].summaries = policy;
+        left--;
+    }
+}
+
+static int open_summaries(const struct tsm_select_source *source, struct tsm_run *r, unsigned i,
+                          struct tsm_str policy, int64_t border, struct tsm_err *err)
+{
+    struct tsm_source from = r->c->stmt->sources[i];
+    struct tsm_select s = *r->c->stmt;
+    struct tsm_compiled c = *r->c;
+    struct tsm_plan plan = {0};
+    struct tsm_shape shape = {0};
+    struct tsm_run stored = {.q = r->q, .c = &c, .plan = &plan, .shape = &shape, .nsources = 1};
+    from.rp = policy;
+    s.sources = &from;
+    s.nsources = 1;
+    c.stmt = &s;
+    c.shard_tmax = c.shard_tmax < border ? c.shard_tmax : border - 1;
+    int code = source->open(source, &stored, err);
+    if (!code && plan.nunits) {
+        insert_units(r->plan, &plan, i, policy);
+        r->plan->border = border;
+    }
+    tsm_plan_release(&plan);
+    tsm_arena_release(&stored.arena);
+    return code;
+}
+
+int tsm_follow_open(const struct tsm_select_source *source, struct tsm_run *r, struct tsm_err *err)
+{
+    struct tsm_query_ctx *q = r->q;
+    int code = source->open(source, r, err);
+    if (code || !q->meta_loaded || !feeds_function(r))
+        return code;
+    for (unsigned i = 0; i < r->c->stmt->nsources && !code; i++) {
+        const struct tsm_database *db;
+        const struct tsm_rp *rp = policy_of(r, &r->c->stmt->sources[i], &db);
+        struct tsm_downsampled d;
+        if (!tsm_downsampled_find(db, rp, &d) || d.source != rp)
+            continue;
+        if (!q->follows || r->c->shard_tmin < q->followed_from)
+            q->followed_from = r->c->shard_tmin;
+        q->follows = true;
+        int64_t border = tsm_downsampled_border(&d, !q->opt->source && q->meta->map.ngroups <= 1);
+        if (r->c->shard_tmin < border && r->c->shard_tmin <= r->c->shard_tmax)
+            code = open_summaries(source, r, i, d.target->name, border, err);
+    }
+    return code;
+}
+
+bool tsm_follow_needs_subqueries(const struct tsm_run *r)
+{
+    const struct tsm_select *s = r->c->stmt;
+    const struct tsm_database *db;
+    for (size_t i = 1; r->plan->border && i < s->nsources; i++)
+        if (policy_of(r, &s->sources[i], &db) != policy_of(r, s->sources, &db))
+            return true;
+    return false;
+}
+
+/* The sum changes whenever shards expire that a statement from this time on may read. */
+static uint64_t sum_expiries(const struct tsm_meta *m, int64_t from)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < m->ndatabases; i++) {
+        const struct tsm_database *db = &m->databases[i];
+        for (size_t k = 0; k < db->ncontinuous; k++)
+            if (db->continuous[k].expired > from && tsm_meta_rp(db, db->continuous[k].name))
+                sum += (uint64_t)db->continuous[k].expired;
+    }
+    return sum;
+}
+
+int tsm_follow_check(struct tsm_query_ctx *q, struct tsm_err *err)
+{
+    const struct tsm_meta *now = NULL;
+    int code = q->follows ? q->backend->meta(q->backend->ctx, &now, err) : TSM_OK;
+    if (now && sum_expiries(now, q->followed_from) != sum_expiries(q->meta, q->followed_from))
+        code = tsm_err_set(err, TSM_EMOVED, "raw points have expired during the query: repeat it");
+    tsm_meta_unref(now);
+    return code;
+}
