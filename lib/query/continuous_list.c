@@ -395,7 +395,9 @@ int tsm_continuous_print(struct tsm_buf *out, const struct tsm_select *s, int64_
         tsm_buf_puts(&condition, " AND ");
     }
     int n = (int)tsm_format_rfc3339(from, start), m = (int)tsm_format_rfc3339(to, end);
-    tsm_buf_printf(&condition, "time >= '%.*s' AND time < '%.*s'", n, from, m, to);
+    if (start > TSM_TIME_MIN)
+        tsm_buf_printf(&condition, "time >= '%.*s' AND ", n, from);
+    tsm_buf_printf(&condition, "time < '%.*s'", m, to);
     int rc = tsm_parse_select_condition(tsm_buf_view(&condition), &ast, &copy.condition, err);
     if (rc == TSM_OK)
         tsm_select_print_again(out, &copy);

@@ -450,10 +450,14 @@ tsm_files() {
     tsm-query 'DROP MEASUREMENT air'
     tsm-inspect diff --header --missing-only --measurement air restored nightly/* | tsm-ingest
     has 7 restored home air
-    shows 'web1' "tsm-query -b telegraf 'SELECT * FROM autogen_1h.mem'"
+    shows 'downsample(' "tsm-query 'SHOW CONTINUOUS QUERIES'"
     open_page getting-started.md ': sql:'
     sed 's/$timeFilter/time > now() - 1h/; s/$__interval/1m/' block.01 >panel
     shows ',41.5]' 'curl -sG a:8086/query -d db=telegraf --data-urlencode q@panel'
+}
+
+has_rows() {
+    [ "$(tsm-query -b home --no-header "$2" | wc -l)" = "$1" ]
 }
 
 @test "docs/continuous-queries.md: each example gives the result that is shown" {
@@ -462,10 +466,10 @@ tsm_files() {
     export TSM_DATA=data
     open_page continuous-queries.md ': sh:'
     follow
-    shows '^1$' "tsm-query -b home --no-header 'SELECT w FROM power' | wc -l"
+    wait_until has_rows 1 'SELECT w FROM power' # the others have expired
     open_page continuous-queries.md ': sql:'
     compare tsm-query -b home -f table -
-    shows ',300$' "tsm-query -b home 'SELECT w FROM typical.power'"
+    wait_until has_rows 1 'SELECT w FROM typical.power WHERE w = 300'
 }
 
 # The rows of the reference's tables of functions, as CALL|RESULT.
