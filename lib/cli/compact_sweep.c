@@ -1,6 +1,8 @@
 /* cli/compact_sweep.c: without a daemon, tsm-compact makes the last sweep over expired shards. */
 #include "cli/compact.h"
 
+#include <malloc.h>
+
 #include "base/time.h"
 #include "query/change/directory.h"
 #include "query/sweep.h"
@@ -90,6 +92,7 @@ static int sweep_and_choose(struct expiring *x, struct tsm_expired_shard *shards
         .memory = SWEEP_MEMORY};
     const struct tsm_continuous_options opt = {.query = &query, .report = report, .ctx = c};
     const size_t all = *n;
+    mallopt(M_TRIM_THRESHOLD, 32 << 20); /* Each slice needs the memory of the one before. */
     tsm_sweeps_prepare(&x->sweeps, &opt, NULL, c->expiry_time);
     /* is_released() names the failures. */
     (void)tsm_sweeps_finish(&x->sweeps, &opt, NULL, c->expiry_time, c->expiry_time, NULL);

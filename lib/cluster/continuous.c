@@ -23,8 +23,7 @@
 #include "query/continuous.h"
 #include "base/banned.h"
 
-#define SWEEP_PAUSE (TSM_SEC / 20) /* between the turns of a sweep */
-#define SLACK TSM_SEC              /* beyond the time between two looks */
+#define SLACK TSM_SEC /* beyond the time between two looks */
 
 struct runner {
     struct tsm_data_node *node;
@@ -335,9 +334,7 @@ static int64_t run_round(struct runner *r)
     publish_sweeps(r);
     if (sweeps)
         atomic_store(&n->expiry.recheck, true);
-    return behind                                           ? TSM_MSEC
-           : sweeps && n->continuous_interval > SWEEP_PAUSE ? SWEEP_PAUSE
-                                                            : n->continuous_interval;
+    return behind || sweeps ? TSM_MSEC : n->continuous_interval;
 }
 
 /* Returns the pause before the next look. */

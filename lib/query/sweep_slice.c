@@ -32,14 +32,13 @@ struct slice {
     size_t most, values, peak; /* values of a statement: the limit, so far, and the most of any */
     struct tsm_sweep_table stored;
     /* With fill(NUMBER): the series and intervals that have raw points. With TSM_SWEEP_BY_RUN: the
-     * intervals that may have gaps. In a summary's second pass: the counts that were computed. */
+     * intervals that may have gaps. For summaries: those that were computed. */
     struct tsm_sweep_table marks;
     struct tsm_points out; /* It borrows from the batch at hand. */
     struct tsm_points
         doubted;            /* differing values in the first interval of their series and field */
     struct tsm_points undo; /* a count of 0 for each summary that was written */
-    struct tsm_str unnoted; /* The present summary's count, until it is in `undo`. */
-    bool stays;             /* The present summary does. */
+    int64_t unseen; /* the raw values that were summarized, less those that were counted since */
     struct tsm_err refusal; /* of the first point that was not stored */
     struct tsm_arena arena;
 };
@@ -455,47 +454,89 @@ static int sweep_by_run(struct slice *s, struct tsm_err *err)
 
 /* ---- summaries ------------------------------------------------------------------------------- */
 
+/* Stands for the summary of a field, or for its count alone. */
+static uint64_t summary_of(const struct tsm_point *p, struct tsm_str field, bool count)
+{
+    return mix(mix(p->hash, tsm_hash(field) + count), (uint64_t)p->time);
+}
+
+/* The digest of a summary is the sum of these. */
+static uint64_t part_digest(enum tsm_summary_part part, const struct tsm_field *f)
+{
+    return mix(part, digest_of(f));
+}
+
+static void take_stored_part(struct slice *s, const struct tsm_point *p, const struct tsm_field *f)
+{
+    struct tsm_str field;
+    enum tsm_summary_part part = tsm_summary_part_of(f->name, &field);
+    if (part == TSM_SUMMARY_FIELDS)
+        return;
+    const uint64_t key = summary_of(p, field, false), *sum = find(&s->stored, key);
+    put(&s->stored, key, (sum ? *sum : 0) + part_digest(part, f));
+    if (part == TSM_SUMMARY_COUNT && !s->replaces && digest_of(f))
+        put(&s->stored, summary_of(p, field, true), digest_of(f));
+}
+
+/* f is the count of a field, which the other parts follow in their order. */
 static void take_summary(struct slice *s, const struct tsm_point *p, const struct tsm_field *f)
 {
-    const uint64_t cell = mix(row_of(p, f), (uint64_t)p->time), digest = digest_of(f);
-    const uint64_t *stored = find(&s->stored, cell);
     struct tsm_str field;
-    bool counts = f->type == TSM_INTEGER &&
-                  tsm_summary_part_of(f->name, &field) == TSM_SUMMARY_COUNT;
-    if (counts) { /* The other parts follow it. */
-        s->stays = !s->replaces && stored && *stored;
-        s->unnoted = f->name;
-        put(&s->marks, cell, 0);
-    }
-    if (counts && s->stays)
-        note_kept(s, p->time, *stored, digest);
-    if (s->stays || (stored && *stored == digest))
+    if (f->type != TSM_INTEGER || tsm_summary_part_of(f->name, &field) != TSM_SUMMARY_COUNT)
         return;
-    if (s->unnoted.n)
-        keep_value(&s->undo, *p, (struct tsm_field){s->unnoted, TSM_INTEGER, {.i = 0}});
-    s->unnoted.n = 0;
-    put(&s->stored, cell, digest);
-    add_value(&s->out, p, f);
+    const size_t n = tsm_summary_parts(f[TSM_SUMMARY_FIRST].type);
+    const uint64_t key = summary_of(p, field, false), *stored = find(&s->stored, key);
+    const uint64_t *older = s->replaces ? NULL : find(&s->stored, summary_of(p, field, true));
+    uint64_t digest = 0;
+    for (size_t i = 0; i < n; i++)
+        digest += part_digest((enum tsm_summary_part)i, &f[i]);
+    put(&s->marks, key, 0);
+    s->unseen += f->value.i;
+    if (older)
+        note_kept(s, p->time, *older, digest_of(f));
+    if (older || (stored && *stored == digest))
+        return;
+    put(&s->stored, key, digest);
+    keep_value(&s->undo, *p, (struct tsm_field){f->name, TSM_INTEGER, {.i = 0}});
+    for (size_t i = 0; i < n; i++)
+        add_value(&s->out, p, &f[i]);
 }
 
 static void undo_if_deleted(struct slice *s, const struct tsm_point *p, const struct tsm_field *f)
 {
-    if (!find(&s->marks, mix(row_of(p, f), (uint64_t)p->time)))
+    struct tsm_str field;
+    tsm_summary_part_of(f->name, &field);
+    if (!find(&s->marks, summary_of(p, field, false)))
         add_value(&s->out, p, f);
 }
 
-/* A DELETE between reading and writing must not be undone: the summaries would outlast it. So what
- * was written is computed once more, and a summary whose raw points are gone gets the count 0. */
+static void take_count(struct slice *s, const struct tsm_point *p, const struct tsm_field *f)
+{
+    (void)p;
+    s->unseen -= f->value.i;
+}
+
+/* A DELETE between reading and writing must not be undone: the summaries would outlast it. So the
+ * raw values are counted after writing, and summarized again if their number has changed. A summary
+ * whose raw points are gone then gets the count 0. */
 static int sweep_summaries(struct slice *s, struct tsm_err *err)
 {
     const struct tsm_select raw = select_series(s, s->q->select->sources, NULL);
-    size_t written = SIZE_MAX;
+    struct tsm_select counts = select_series(s, s->q->select->sources, "count");
+    counts.target = s->select.target;
+    counts.ndimensions = 0;
     int rc = TSM_OK;
-    for (int i = 0; i < MOST_PASSES && rc == TSM_OK && written != s->undo.nfields; i++) {
-        written = s->undo.nfields;
+    for (int i = 0; i < MOST_PASSES && rc == TSM_OK; i++) {
+        const size_t written = s->undo.nfields;
         clear(&s->marks);
+        s->unseen = 0;
         rc = read_values(s, &raw, s->from, s->to, take_summary, err);
         s->most = SIZE_MAX;
+        if (rc != TSM_OK || written == s->undo.nfields)
+            break;
+        rc = read_values(s, &counts, s->from, s->to, take_count, err);
+        if (s->unseen == 0)
+            break;
     }
     if (rc == TSM_OK)
         each_value(s, &s->undo, undo_if_deleted);
@@ -544,7 +585,8 @@ int tsm_sweep_slice(const struct tsm_continuous_options *opt, const struct tsm_c
                                       .most = slice->most};
     int rc = s->measurement.n ? narrow_sources(s, err) : TSM_OK;
     if (rc == TSM_OK)
-        rc = read_target(s, NULL, s->from, s->to, take_stored, err);
+        rc = read_target(s, NULL, s->from, s->to, q->downsamples ? take_stored_part : take_stored,
+                         err);
     if (rc == TSM_OK)
         rc = s->q->downsamples                 ? sweep_summaries(s, err)
              : s->q->sweep == TSM_SWEEP_BY_RUN ? sweep_by_run(s, err)

@@ -8,6 +8,7 @@
 #ifndef TSM_QUERY_DOWNSAMPLED_H
 #define TSM_QUERY_DOWNSAMPLED_H
 
+#include "codec/values.h"
 #include "influxql/ast.h"
 #include "meta/meta_db.h"
 
@@ -25,6 +26,14 @@ enum tsm_summary_part {
     TSM_SUMMARY_RESETS, /* The sum of the readings after which increase() sees a reset. */
     TSM_SUMMARY_FIELDS,
 };
+
+/* How many of the parts, from the first one on, a field of this type has. */
+static inline size_t tsm_summary_parts(enum tsm_type type)
+{
+    return type == TSM_STRING    ? TSM_SUMMARY_MIN
+           : type == TSM_BOOLEAN ? TSM_SUMMARY_SUM
+                                 : TSM_SUMMARY_FIELDS;
+}
 
 /* The name in the target of a part of this field. It is in the arena. */
 struct tsm_str tsm_summary_name(struct tsm_arena *a, enum tsm_summary_part part,
