@@ -76,11 +76,25 @@ static bool is_final(int rc)
     return rc == TSM_EQUERY || rc == TSM_EACCESS || rc == TSM_EPARSE;
 }
 
+/* Whether a reading that the run needs may have expired since its range began. */
+static bool may_lack_reading(const struct running *r, int64_t start)
+{
+    const struct tsm_continuous_item *q = r->q;
+    return q->sweep == TSM_SWEEP_REPLACES && q->looks_back && q->cq->expired > 0 &&
+           tsm_continuous_kept_from(q, r->now) > tsm_continuous_kept_from(q, start);
+}
+
+/* A shard's last sweep can come before a late run, which then must not replace its results. */
 static int run_part(struct running *r, int64_t now, int64_t start, int64_t end, int64_t *written,
                     struct tsm_err *err)
 {
-    if (r->q->downsamples)
+    const int64_t expired = r->q->sweep ? r->q->cq->expired : 0;
+    if (r->q->downsamples || may_lack_reading(r, start))
         return tsm_sweep_run(r->opt, r->q, now, start, end, written, err);
+    if (expired > 0 && expired > start && expired <= r->now)
+        start = tsm_schedule_ceiling(&r->q->schedule, expired);
+    if (start >= end)
+        return TSM_OK;
     struct tsm_query_options query = tsm_continuous_query(r->opt, r->q, now, true);
     struct counter answer = {.sink = {NULL, NULL, take_rows, NULL, NULL, take_message},
                              .warning = &r->warning};
