@@ -28,6 +28,7 @@
 #   release    loading, starting and small queries beside the programs in BESIDE=FOLDER
 #   files      100,000 files in queries, tools and a daemon; only printed
 #   edit       each command of tsm-edit beside an export piped into tsm-ingest
+#   sweep      sweeps beside SELECT INTO, and queries of a downsampled policy beside raw points
 #   fsync      200 clients write single points to a group with slow disks; only printed
 #   writes     CPU time and bytes of the log for scrapes, 100,000 hosts and single points; BESIDE=FOLDER
 #   silence    a member goes silent: time until status shows it, pauses of clients; only printed

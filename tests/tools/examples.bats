@@ -68,31 +68,6 @@ run_blocks() {
     [[ ${lines[1]} == *2020-09-13T12:39:59Z* ]]
 }
 
-@test "downsample.sh writes means, and the same ones when it is run again" {
-    some_data
-    tsm-query -d data -b plant 'CREATE RETENTION POLICY hours ON plant DURATION INF REPLICATION 1'
-    for _ in 1 2; do
-        downsample.sh data plant boiler 1m hours
-        run tsm-query -d data -b plant -f csv 'SELECT count(temperature), count(pressure), mean(temperature) FROM hours.boiler'
-        echo "$output"
-        [[ ${lines[1]} == *,20,20,* ]]
-    done
-    run tsm-query -d data -b plant -f csv "SELECT temperature FROM hours.boiler WHERE unit = '1' LIMIT 1"
-    [[ ${lines[1]} == *,81 ]]
-}
-
-@test "downsample.sh computes whole intervals only, so that no run spoils what an earlier one has written" {
-    now=$(date +%s) hour=$(($(date +%s) / 3600 * 3600))
-    awk -v from=$((hour - 4 * 3600)) -v to="$now" 'BEGIN {for (t = from; t < to; t += 60) printf "boiler v=%d %d\n", t % 3600 / 60, t}' |
-        tsm-ingest -q -d data -b plant --precision s
-    downsample.sh data plant boiler 1h hours
-    tsm-query -d data -b plant --no-header 'SELECT v FROM hours.boiler' >expected
-    [ "$(wc -l <expected)" -ge 4 ]
-    [ "$(cut -d, -f2 expected | sort -u)" = 29.5 ]
-    downsample.sh data plant boiler 1h hours 2
-    tsm-query -d data -b plant --no-header 'SELECT v FROM hours.boiler' | head -n "$(wc -l <expected)" | cmp - expected
-}
-
 @test "nightly-check.sh is silent about a sound directory and names a damaged file" {
     some_data
     run nightly-check.sh data
@@ -213,8 +188,7 @@ END
     tsm-ingest -q -d start -b d <<<'m,t=a v=1 1'
     failing_programs
     for command in 'cardinality.sh data d' 'compact-now.sh data' 'copy-database.sh data d to' \
-        'downsample.sh data d m 1w weeks' 'forget.sh data d t a' 'last-values.sh data d m v' \
-        'nightly-check.sh data'; do
+        'forget.sh data d t a' 'last-values.sh data d m v' 'nightly-check.sh data'; do
         for n in {1..30}; do
             rm -rf data to call.*
             cp -a start data
@@ -248,23 +222,8 @@ a,2023-11-14T22:13:20Z,"two\
 lines"
 END
     run -2 forget.sh data d other ''
-    run -2 downsample.sh data d 'o",m' 1w autogen
-    downsample.sh data d 'o",m' 1w weeks
-    tsm-inspect export -p weeks data | grep x | sort | diff - <(printf 'o"\\,m,a"b=x\\,y %s\n' \
-        'a\"b=1,u=4 0' 'a\"b=2.5 1599696000000000000')
     forget.sh data d 'a"b' x,y
     [ "$(tsm-query -d data -b d --no-header 'SHOW SERIES' | wc -l)" -eq 2 ]
-}
-
-@test "downsample.sh keeps the mean of an interval that has begun to expire" {
-    week=$((($(date +%s) / 604800 - 2) * 604800))
-    printf 'm v=%d %d\n' 1 $week 3 $((week + 600000)) | tsm-ingest -q -d data -b d --precision s
-    downsample.sh data d m 1w weeks
-    tsm-query -d data -b d "DELETE FROM autogen.m WHERE time = ${week}s;
-        ALTER RETENTION POLICY autogen ON d DURATION 13d"
-    tsm-ingest -q -d data -b d --precision s <<<"m v=7 $((week + 1209599))"
-    downsample.sh data d m 1w weeks
-    [ "$(tsm-inspect export -p weeks data | cut -d ' ' -f 2 | xargs)" = 'v=2 v=7' ]
 }
 
 @test "copy-database.sh copies empty policies, odd names and write limits" {

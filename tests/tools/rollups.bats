@@ -1,84 +1,526 @@
 #!/usr/bin/env bats
-# tests/tools/rollups.bats: late points and expiry under a simulated clock. The checks are in
-# tests/torture/rollups.py.
-# shellcheck disable=SC2154 # testbed.bash sets root
-load ../lib/testbed
+# tests/tools/rollups.bats: the results of continuous queries follow their raw points, and these
+# expire only after a sweep. Each test is about one rule; downsampling_model.bats mixes them.
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own pids
+bats_require_minimum_version 1.5.0
 
-check() {
-    [ -z "${SANITIZER-}" ] || skip "faketime and sanitizers both have to be loaded first"
-    compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' || skip "no faketime"
-    python3 "$root/tests/torture/rollups.py" "$1"
+load hours
+
+V='SELECT v FROM hourly.m'
+RAW='SELECT v FROM raw.m'
+
+# Raw points are kept for three days, in shards of a day.
+begin() {
+    simulate_clock "${1-0:10}"
+    q 'CREATE DATABASE x WITH DURATION 3d SHARD DURATION 1d NAME raw'
+    policy hourly
 }
 
-@test "a node: daily uploads, loads while it is stopped, and a week of downtime" {
-    check node
+policy() {
+    q "CREATE RETENTION POLICY $1 ON x DURATION ${2-INF} REPLICATION 1 SHARD DURATION 1d"
 }
 
-@test "a group: daily uploads, failovers, and a week of downtime" {
-    check group
+# create NAME SELECT [RESAMPLE]
+create() {
+    q "CREATE CONTINUOUS QUERY $1 ON x ${3:+RESAMPLE $3} BEGIN $2 END"
 }
 
-@test "a cluster: daily uploads, moves, and a week of downtime" {
-    check cluster
+# hourly COLUMNS [FILL]
+hourly() {
+    create c "SELECT $1 INTO hourly.:MEASUREMENT FROM raw./.*/ GROUP BY time(1h), * ${2-}"
 }
 
-@test "only a gain replaces a value, and a sweep without one writes nothing" {
-    check corrections
+# ---- which queries are swept ----
+
+@test "late, overwritten and deleted points reach the results of any plain query" {
+    begin
+    create named 'SELECT mean(v) AS v INTO hourly.m FROM m GROUP BY time(1h), *'
+    create merged "SELECT max(v) - min(v) AS v INTO hourly.n FROM m WHERE v > 0 GROUP BY time(2h)"
+    create starred 'SELECT sum(*) AS * INTO hourly.o FROM /m/ GROUP BY time(1h)' 'FOR 3h'
+    points 'm,h=a v=1' 1 1:30 2 2:30 3
+    points 'm,h=a v=700' 3:30
+    sweep 8:10
+    has "$V" '1=1 2=1 3=350.5'
+    points 'm,h=a v=4' 1:45 2 2:30 5
+    q "DELETE FROM raw.m WHERE time = $(t 3:30)"
+    sweep 32:10
+    has "$V" '1=2 2=4 3=1 5=4'
+    has 'SELECT v FROM hourly.n' '0=3 2=3 4=0'
+    has 'SELECT v FROM hourly.o' '1=6 2=8 3=1 5=4'
 }
 
-@test "a stored value wins over what is left of its raw points" {
-    check partly_expired
+@test "a sweep undoes changes to results, deletes none, and writes only what differs" {
+    begin
+    hourly 'sum(v) AS v'
+    points 'm v=1' 1 2 3 4
+    sweep 8:10
+    rp=hourly points 'm v=50' 1 6
+    q "DELETE FROM hourly.m WHERE time = $(t 2); DELETE FROM raw.m WHERE time = $(t 3)"
+    serve
+    wait_until reaches rollup_sweeps_total 1
+    has "$V" '1=1 2=1 3=1 4=1 6=50'
+    [ "$(metric rollup_swept_values_total)" = 2 ]
+    stop 0
+    serve
+    wait_until reaches rollup_sweeps_total 1
+    [ "$(metric write_rows_total)" = 0 ]
+    [ "$(q 'SHOW DATABASES')" = x ]
 }
 
-@test "a late point passes through two rollups" {
-    check chain
+@test "CREATE says which queries are not swept, and these keep their results" {
+    begin
+    policy other 3d
+    local select n=0
+    run -0 create there 'SELECT sum(v) AS v INTO other.a FROM raw.a GROUP BY time(1h)'
+    [ -z "$output" ]
+    for select in 'top(v, 2) AS v INTO hourly.m FROM m GROUP BY time(1h)' \
+        'bottom(v, 2) INTO hourly.n FROM m GROUP BY time(1h)' \
+        'sample(v, 2) INTO hourly.n FROM m GROUP BY time(1h)' \
+        'sum(v) INTO hourly.n FROM m GROUP BY time(1w)' \
+        'sum(v) AS v INTO raw.a FROM other.a GROUP BY time(1h)'; do
+        run -0 create "c$((n++))" "SELECT $select"
+        echo "$select: $output"
+        [[ $output == *'warning: late points will not reach'* ]]
+    done
+    create beside 'SELECT sum(v) AS v INTO raw.sums FROM m GROUP BY time(1h)'
+    points 'm v=1' 1
+    sweep 0:20
+    sweep 2:10
+    points 'm v=5' 1
+    sweep 30:10
+    has "$V" '1=1'
+    has 'SELECT v FROM sums' '1=1'
 }
 
-@test "an interval with more values than a slice holds" {
-    check many_series
+@test "a query over a policy that does not expire is not swept" {
+    begin
+    q 'ALTER RETENTION POLICY raw ON x DURATION INF'
+    hourly 'sum(v) AS v'
+    points 'm v=1' 1
+    sweep 2:10
+    rp=hourly points 'm v=50' 1
+    sweep 30:10
+    has "$V" '1=50'
 }
 
-@test "expiry and tsm-compact wait for a rollup that fails" {
-    check waits
+@test "a late point passes through a chain, whose readers were created before their writers" {
+    begin
+    policy daily
+    policy weekly
+    create weekly 'SELECT sum(v) AS v INTO weekly.m FROM daily.m GROUP BY time(2d, 1d)'
+    create daily 'SELECT sum(v) AS v INTO daily.m FROM hourly.m GROUP BY time(1d)'
+    hourly 'sum(v) AS v'
+    q 'ALTER RETENTION POLICY hourly ON x DURATION 14d'
+    points 'm v=1' 1 23 30
+    sweep 0:20
+    sweep 49:10
+    has 'SELECT v FROM weekly.m' '0=3'
+    points 'm v=1' 1:30
+    sweep 71:10
+    has 'SELECT v FROM daily.m' '0=3 24=1'
+    has 'SELECT v FROM weekly.m' '0=4'
 }
 
-@test "expiry waits for seven days of running time" {
-    check week
+@test "a source that never expires is swept only over the times of the earlier sweep" {
+    begin
+    policy daily
+    hourly 'sum(v) AS v'
+    create daily 'SELECT sum(v) AS v INTO daily.m FROM hourly.m GROUP BY time(1d)'
+    points 'm v=1' 1 30
+    sweep 0:20
+    sweep 49:10
+    expire 96:10
+    rp=daily points 'm v=50' 0
+    points 'm v=1' 31
+    sweep 97:10
+    has 'SELECT v FROM daily.m' '0=50 24=2'
 }
 
-@test "expiry does not wait if continuous queries are off" {
-    check off
+@test "queries that are not swept catch up in order, and wait for no cycle or failure" {
+    begin
+    create last 'SELECT sum(v) AS v INTO coarse FROM fine GROUP BY time(1h)'
+    create first 'SELECT sum(v) AS v INTO fine FROM m GROUP BY time(5m)'
+    create failing 'SELECT mean(text) AS v INTO fine FROM m GROUP BY time(1h)'
+    create there 'SELECT sum(v) AS v INTO b FROM a GROUP BY time(1h)'
+    create back 'SELECT sum(v) AS v INTO a FROM b GROUP BY time(1h)'
+    create itself 'SELECT sum(u) AS v INTO own FROM own GROUP BY time(1h)'
+    serve
+    stop 0
+    for series in 'm v=1,text="x"' 'a v=1' 'own u=1'; do
+        points "$series" {1..4}:{01..56..5}
+    done
+    clock 6:40
+    serve
+    for name in coarse b own; do
+        wait_until has "SELECT v FROM $name" '1=12 2=12 3=12 4=12'
+    done
+    grep 'is given up' log0
 }
 
-@test "expiry does not wait on a full disk" {
-    check full
+# ---- what a sweep writes ----
+
+@test "a new query fills an empty target with all history" {
+    begin 50:10
+    points 'm v=1' 1 1:30 30
+    hourly 'sum(v) AS v'
+    sweep 50:20
+    has "$V" '1=2 30=1'
 }
 
-@test "plain queries catch up in order, and wait for no cycle or failure" {
-    check order
+@test "values that a new query finds stay, and gaps among them wait for the shard's last sweep" {
+    begin 50:10
+    points 'm v=1' 1 2 3 30
+    rp=hourly points 'm v=50' 1 3
+    hourly 'sum(v) AS v'
+    sweep 50:20
+    has "$V" '1=50 3=50 30=1'
+    points 'm v=1' 2:30 30:30
+    sweep 72:10
+    has "$V" '1=50 3=50 30=2'
+    expire 96:10
+    has "$RAW" '30=1 30=1'
+    has "$V" '1=50 2=2 3=50 30=2'
 }
 
-@test "raw points that an edit cannot reach neither count twice nor undo it" {
-    check edited
+@test "a backup has the times up to which results are protected" {
+    begin 50:10
+    points 'm v=1' 1 30 31
+    rp=hourly points 'm v=50' 30
+    hourly 'sum(v) AS v'
+    sweep 50:20
+    points 'm v=1' 31:30
+    tsm-cluster backup backup
+    rm -r data
+    tsm-cluster restore backup data
+    sweep 72:10
+    has "$V" '30=50 31=2'
 }
 
-@test "a longer retention revives no old name, but points that are loaded again get their hours" {
-    check lengthened
+@test "points that come after their shard has expired replace no value, but fill gaps" {
+    begin
+    hourly 'sum(v) AS v'
+    points 'm v=10' 1 1:30 5 50
+    sweep 2:10
+    expire 96:10
+    has "$RAW" '50=10'
+    q 'ALTER RETENTION POLICY raw ON x DURATION 30d'
+    points 'm v=1' 1:10 2 5:10
+    sweep 120:10
+    has "$V" '1=20 5=10 50=10'
+    expire 800:10
+    has "$RAW" ''
+    has "$V" '1=20 2=1 5=10 50=10'
 }
 
-@test "a clock that steps back undoes no correction, and one that was ahead loses no point" {
-    check clock
+@test "the first raw point of a series whose history was cut changes no value" {
+    begin
+    hourly 'increase(v) AS v, time_weighted_mean(v) AS held'
+    points 'm v=10' 1
+    points 'm v=40' 50:30
+    points 'm v=50' 51:30
+    sweep 53:10
+    expire 96:10
+    points 'm v=55' 51:45
+    sweep 120:10
+    has "$V" '1=0 50=30 51=15'
+    has "SELECT held FROM hourly.m WHERE time >= $(t 49) AND time < $(t 53)" \
+        '49=10 50=25 51=46.25 52=55'
 }
 
-@test "the delete that tsm-edit advises keeps a renamed series from being held twice" {
-    check held
+@test "a run that comes after the expiry of an earlier reading keeps the step from it" {
+    begin
+    hourly 'increase(v) AS v'
+    sweep 0:20
+    points 'm v=10' 1
+    points 'm v=40' 50
+    expire 96:10
+    sweep 96:20
+    has "$V" '1=0 50=30'
 }
 
-@test "a restored value that later points had replaced is computed again, and corrections stay" {
-    check restored
-    check restored_database
+@test "a late reading changes the increase of the next hour, even if its own shard expires" {
+    begin
+    hourly 'increase(v) AS v'
+    points 'm v=10' 20
+    points 'm v=40' 50
+    sweep 53:10
+    points 'm v=25' 23
+    expire 96:10
+    has "$RAW" '50=40'
+    has "$V" '20=0 23=15 50=15'
 }
 
-@test "a new default policy that no rollup reads gets a warning, whose advice works" {
-    check new_default
+@test "a held value fills the days without a raw shard" {
+    begin 60:10
+    points 'm v=10' 0
+    points 'm v=40' 48
+    hourly 'time_weighted_mean(v) AS v'
+    sweep 60:20
+    [[ $(q 'SELECT count(v), mean(v) FROM hourly.m') == *,60,16 ]]
+}
+
+@test "increase() and time_weighted_mean() need GROUP BY *; older queries only get gaps filled" {
+    begin
+    local function select
+    for function in time_weighted_mean increase; do
+        select="SELECT $function(v) AS v INTO hourly.m FROM m GROUP BY time(1h)"
+        run -1 create c "$select"
+        [[ $output == *'GROUP BY *'* ]]
+    done
+    q 'ALTER RETENTION POLICY raw ON x DURATION INF'
+    create c "$select"
+    q 'ALTER RETENTION POLICY raw ON x DURATION 3d'
+    points 'm v=10' 1
+    points 'm v=20' 2
+    sweep 4:10
+    points 'm v=25' 2:30
+    points 'm v=26' 3
+    sweep 30:10
+    has "$V" '1=0 2=10 3=1'
+}
+
+@test "a value that depends on the range is never replaced, and a gap gets that of the last run" {
+    begin
+    create sums 'SELECT cumulative_sum(sum(v)) AS v INTO hourly.m FROM m GROUP BY time(1h)' 'FOR 3h'
+    create inner 'SELECT max(v) AS v INTO hourly.n FROM (SELECT v FROM m) GROUP BY time(1h)'
+    create filled 'SELECT max(v) AS v INTO hourly.o FROM m GROUP BY time(1h) fill(previous)'
+    create area 'SELECT integral(v, 1h) AS v INTO hourly.p FROM m GROUP BY time(1h)'
+    points 'm v=2' 1 1:30 2 2:30
+    for hour in 0 2 3 4 5 6 7 8; do sweep "$hour:10"; done
+    has "$V" '1=4 2=4'
+    points 'm v=8' 1:15 4 4:30
+    sweep 30:10
+    has "$V" '1=4 2=4 4=16'
+    has 'SELECT v FROM hourly.n' '1=2 2=2 4=8'
+    has 'SELECT v FROM hourly.o' '1=2 2=2 4=8'
+    has 'SELECT v FROM hourly.p' '1=1 2=1 4=4'
+}
+
+@test "times that the target no longer keeps are skipped" {
+    begin 60:10
+    q 'ALTER RETENTION POLICY hourly ON x DURATION 1d'
+    points 'm v=1' 1 50
+    hourly 'sum(*) AS *'
+    sweep 60:20
+    has "$V" '50=1'
+    expire 96:10
+    has "$RAW" '50=1'
+}
+
+@test "no hour is lost when types change where a shard begins" {
+    begin 50:10
+    points 'm a=1i,v=1.5' 23
+    points 'm a="x",v=2i' 24
+    hourly 'last(*) AS *'
+    sweep 50:20
+    has "SELECT a FROM hourly.m WHERE time < $(t 24)" '23=1'
+    has "SELECT a FROM hourly.m WHERE time >= $(t 24)" '24=x'
+    has "$V" '23=1.5 24=2'
+}
+
+@test "a sweep finds points whose field has another type in other measurements and shards" {
+    begin 60:10
+    points 'm v="early"' 1
+    points 'm v=2' 50
+    points 'n\ o\,p v=true' 50
+    hourly 'last(*) AS *'
+    sweep 60:20
+    has "$V WHERE time < $(t 24)" '1=early'
+    has "$V WHERE time >= $(t 24)" '50=2'
+    has 'SELECT v FROM hourly."n o,p"' '50=true'
+}
+
+@test "an interval with more values than a usual slice holds" {
+    begin 3:10
+    seq -f "m,id=%0400.0f $(seq -s, -f 'f%.0f=1' 100) $(seconds 1)" 700 | tsm-ingest -q --precision s
+    hourly 'sum(*) AS *'
+    sweep 3:20
+    [ "$(q 'SELECT sum(*) FROM hourly.m' | tr , '\n' | grep -cx 700)" = 100 ]
+}
+
+@test "a clock that was ahead, or steps back, loses no point" {
+    begin
+    hourly 'sum(*) AS *'
+    points 'm v=1' 1 5:10
+    sweep 20:30
+    clock 7:30
+    points 'm v=1' 5:20 6:20
+    sweep 7:30
+    expire 96:10
+    has "$RAW" ''
+    has "$V" '1=1 5=2 6=1'
+}
+
+# ---- when ----
+
+@test "a DELETE or an edit makes the daemon sweep its times at once" {
+    begin 30:10
+    points 'm v=20,w=600' 1 2:30
+    points 'm v=80,w=600' 1:30
+    points 'm v=20,w=0.6' 2 3 3:30
+    points 'm v=50' 3:45
+    hourly 'mean(*) AS *'
+    serve
+    wait_until has "$V" '1=50 2=20 3=30'
+    q "DELETE FROM raw.m WHERE time = $(t 3:45)"
+    wait_until has "$V" '1=50 2=20 3=20'
+    tsm-edit --where 'v > 60' delete-values m v
+    wait_until has "$V" '1=20 2=20 3=20'
+    tsm-edit --where "time >= $(t 2) AND time < $(t 2:30)" set-field m 'w = w * 1000'
+    wait_until has 'SELECT w FROM hourly.m' '1=600 2=600 3=0.6'
+}
+
+@test "only a shard's last sweep reads evicted files" {
+    begin 50:10
+    seq 3000 | awk -v t="$(seconds 1)" '{ printf "m w=%.16f %d\n", sin($1), t + $1 }' |
+        tsm-ingest -q --precision s
+    hourly 'count(distinct(w)) AS v'
+    sweep 50:20
+    rp=hourly points 'm v=7i' 1
+    find data/data/x/raw -name '*.tsm' -exec touch -d 2023-01-01 {} +
+    mkdir pool
+    tsm-ship --to "file://$PWD/pool" --evict
+    [ -n "$(find data/data/x/raw -name '*.tail')" ]
+    mv pool away
+    sweep 72:10
+    has "$V" '1=7'
+    mv away pool
+    expire 96:10
+    has "$V" '1=3000'
+}
+
+# ---- expiry ----
+
+# The target rejects the field v, so the shard of the first day has to wait.
+block() {
+    begin 3:10
+    hourly "$1"
+    sweep 3:20
+    rp=hourly points 'm v="text"' 0
+    points 'm v=1' 1
+    clock 96:10
+    serve
+    wait_until health_says 'conflict'
+    health_says 'DROP SHARD'
+    [ "$(metric rollup_waiting_shards)" = 1 ]
+    has "$RAW" '1=1'
+}
+
+# The daemon has run for seven days, less a second, while the shard has waited.
+wait_a_week() {
+    stop 0
+    clock 300:10
+    serve
+    wait_until health_says 'conflict'
+    stop 0
+    has "$RAW" '1=1'
+    sed -i "s/[0-9]*\$/$(((7 * 86400 - 1) * 10 ** 9))/" data/clock
+    serve
+}
+
+@test "the daemon and tsm-compact keep a shard whose sweep fails, until the cause is gone" {
+    block 'sum(*) AS *'
+    stop 0
+    run tsm-compact
+    [[ $status -ne 0 && $output == *conflict* ]]
+    has "$RAW" '1=1'
+    q 'DROP FIELD v FROM hourly.m'
+    serve
+    wait_until has "$RAW" ''
+    has "$V" '1=1'
+}
+
+@test "after a permanent error a shard waits for seven days of running time" {
+    block 'sum(v) AS v'
+    wait_a_week
+    wait_until has "$RAW" ''
+    wait_until grep 'warning: .*2024-01-02T00:00:00Z.*expire without a sweep' log0
+}
+
+@test "for a query with AS * a shard waits without limit, but not against DROP SHARD" {
+    block 'sum(*) AS *'
+    wait_a_week
+    wait_until awk -v week=$((7 * 86400 + 1)) '{ exit $NF < week * 1e9 }' data/clock
+    has "$RAW" '1=1'
+    q "DROP SHARD $(q 'SHOW SHARDS' | awk -F, '/,raw,/ { print $(NF - 7) }')"
+    has "$RAW" ''
+}
+
+@test "a missing file fails the sweep, and the shard stays" {
+    begin 3:10
+    hourly 'sum(*) AS *'
+    points 'm v=1' 1
+    points 'm v=1' 1:30
+    serve
+    wait_until has "$V" '1=2'
+    stop 0
+    rm "$(find data/data/x/raw -name '*.tsm' | sort | head -n 1)"
+    clock 96:10
+    serve
+    wait_until health_says 'DROP SHARD'
+    has "$V" '1=2'
+    [ "$(metric rollup_waiting_shards)" = 1 ]
+}
+
+@test "on a full disk an import gets its values from the reserve, and only then expires" {
+    begin 300:10
+    hourly 'sum(*) AS *'
+    q 'ALTER RETENTION POLICY raw ON x DURATION INF'
+    points 'm v=1' 1 1:30 30 60
+    local reserve=$(($(df --output=avail . | tail -n 1) * 5 / 4))K # Sweeps may use half of it.
+    simulated daemon --retention-interval 100ms --reserve "$reserve"
+    [ "$(curl -so /dev/null -w '%{http_code}' -d 'other v=1' "$(url 0)/write?db=x")" = 503 ]
+    q 'ALTER RETENTION POLICY raw ON x DURATION 3d'
+    wait_until has "$RAW" ''
+    has "$V" '1=2 30=1 60=1'
+}
+
+@test "a shard also waits while continuous queries are off" {
+    begin
+    hourly 'sum(*) AS *'
+    points 'm v=1' 1
+    clock 96:10
+    serve --continuous-interval 0s
+    wait_until health_says '2024-01-02T00:00:00Z.*continuous queries are off'
+    has "$RAW" '1=1'
+}
+
+@test "a new default policy that no query reads gets a warning, whose advice works" {
+    begin
+    hourly 'sum(*) AS *'
+    points 'm v=1' 0:05
+    serve
+    q 'CREATE RETENTION POLICY longer ON x DURATION 14d REPLICATION 1 DEFAULT'
+    points 'm v=2' 0:06
+    wait_until health_says ALTER
+    grep 'warning: points in the default policy longer' log0
+    q "$(health_says ALTER | grep -o 'ALTER .*')"
+    clock 2:10
+    wait_until has "$V" '0=3'
+    has_no_advice() { ! health_says ALTER; }
+    wait_until has_no_advice
+}
+
+# ---- the last release ----
+
+@test "a rollup of the last release goes on without a step, and its records are dropped" {
+    need_last_release
+    PATH=$old:$PATH begin
+    PATH=$old:$PATH serve
+    PATH=$old:$PATH hourly 'sum(*) AS *'
+    points 'm v=1' 1 2
+    clock 30:10
+    wait_until has "$V" '1=1 2=1'
+    wait_until q -e -b _internal 'SHOW MEASUREMENTS'
+    points 'm v=1' 3 29:30
+    stop 0
+    clock 32:10
+    serve
+    points 'm v=1' 31 31:30
+    expired() { clock 120:10 && has "$RAW" ''; }
+    wait_until expired
+    has "$V" '1=1 2=1 3=1 29=1 31=2'
+    run q 'SHOW RETENTION POLICIES ON _internal'
+    [[ $output != *rollups* ]]
+    [ ! -e data/data/_internal/rollups ]
 }

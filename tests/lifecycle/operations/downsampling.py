@@ -1,17 +1,20 @@
-"""SELECT ... AS * INTO: names, tags and types arrive as they are in the source. And rollups."""
+"""Downsampling: SELECT ... AS * INTO, a continuous query, and the clause DOWNSAMPLE."""
 
+import contextlib
 import json
 import time
 from collections import defaultdict
 
+from backups import FolderBackup
 from checks import check_groups, check_site
 from cluster import CLUSTERS
-from model import expect
-from points import DAY, WEEKS
-from registry import POINTS, SERVERS, operation
-from testbed import wait_until
+from machine import wait_for
+from model import Key, expect
+from points import DAY, SECOND, WEEKS
+from registry import POINTS, SINGLE, operation
+from sites import Directory
 
-from . import data
+from . import cluster_backup, data, editing, influxd
 
 TARGET = "down sampled"  # a database of its own, which has no subscribers
 
@@ -52,9 +55,14 @@ def downsample(w, rng):
     return w.model.remove(lambda k: k.db == TARGET)
 
 
-@operation(sites=SERVERS, cluster=True)
+def expire(w):
+    if w.scene.site not in CLUSTERS:
+        w.site.expire()
+
+
+@operation(cluster=True)
 def roll_up_before_expiry(w, rng):
-    """Points that no run of the rollup has seen expire. Their days must have their sums by then."""
+    """Points that no run of the query has seen expire. Their days must have their sums by then."""
     if not w.up_to_date:
         return False
     today = time.time_ns() // DAY * DAY
@@ -67,15 +75,152 @@ def roll_up_before_expiry(w, rng):
     data.ensure(w, TARGET, "autogen")
     w.site.query(f'CREATE RETENTION POLICY raw ON "{TARGET}" DURATION INF REPLICATION 1')
     w.site.query(
-        f'CREATE CONTINUOUS QUERY r ON "{TARGET}" BEGIN SELECT sum(*) AS * INTO '
+        f'CREATE CONTINUOUS QUERY r ON "{TARGET}" BEGIN SELECT sum(v) AS v INTO '
         "autogen.:MEASUREMENT FROM raw./.*/ GROUP BY time(1d), * END"
     )
     lines = "".join(f"m v=1 {day + i}\n" for day, count in sums.items() for i in range(count))
     w.site.write(TARGET, "raw", lines)
     w.site.query(f'ALTER RETENTION POLICY raw ON "{TARGET}" DURATION 7d')
-    wait_until(lambda: not stored("raw"), "raw points to expire")
-    expect(stored("autogen") == sums, "a rollup lacks expired points", stored("autogen"))
+    expire(w)
+    wait_for("raw points to expire", lambda: not stored("raw"))
+    expect(stored("autogen") == sums, "the results lack expired points", stored("autogen"))
     w.site.query(f'DROP DATABASE "{TARGET}"')
-    w.site.query("DROP DATABASE _internal")
     w.model.policies.remove((TARGET, "autogen"))
+    return True
+
+
+class Meter:
+    """A measurement of a downsampled policy. Its first two weeks have lost their raw points."""
+
+    ALTER = f'ALTER RETENTION POLICY autogen ON "{TARGET}"'
+
+    def __init__(self, w, rng):
+        self.w, self.name = w, "meter"
+        lines = (
+            f"meter,host={host} v={rng.randrange(99)} {week + minute * 60 * SECOND + i}\n"
+            for week in WEEKS
+            for i, host in enumerate("abcd")
+            for minute in rng.sample(range(2 * 1440), 30)
+        )
+        data.ensure(w, TARGET, "autogen")
+        w.site.write(TARGET, "autogen", "".join(lines))
+        self.due = self.answers(w.site)
+        self.expire_before(WEEKS[2])
+
+    def answers(self, site):
+        functions = "count", "sum", "mean", "min", "max", "first", "last", "increase"
+        select = f"SELECT {', '.join(f'{name}(v)' for name in functions)} FROM {self.name}"
+        days = f"WHERE time >= {WEEKS[0]} AND time < {WEEKS[2] + 2 * DAY} GROUP BY time(1d), host"
+        answers = site.query(f"{select}; {select} {days} fill(none)", TARGET)
+        return [[(series.get("tags"), series["values"]) for series in one] for one in answers]
+
+    def check(self, site=None):
+        found = self.answers(site or self.w.site)
+        expect(found == self.due, "the answers of a downsampled policy differ", f"{found!s:.300}")
+
+    def expire_before(self, limit):
+        site, days = self.w.site, (time.time_ns() - limit) // DAY
+        site.query(f"{self.ALTER} DOWNSAMPLE 1h AFTER {days}d")
+        expire(self.w)
+        raw = f"SELECT v FROM {self.name} WHERE time < {limit}"
+        wait_for("raw points to expire", lambda: not site.query(raw, TARGET)[0])
+        self.check()
+
+    def expire_all(self):
+        self.expire_before(WEEKS[2] + 14 * DAY)
+
+    def enter_model(self):
+        """For operations that compare exports. No sweep may have anything left to write."""
+        site = self.w.site
+        if self.w.scene.site == "directory":
+            site.run("tsm-query", "-d", site.dir, "--run-continuous-queries")
+        counts = "SELECT count(v) FROM meter; SELECT sum(count_v) FROM autogen_1h.meter"
+
+        def is_swept():
+            return len({one[0]["values"][0][1] for one in site.query(counts, TARGET)}) == 1
+
+        wait_for("the first sweep", is_swept)
+        self.w.model.points |= {k: v for k, v in editing.stored(self.w).items() if k.db == TARGET}
+
+
+@contextlib.contextmanager
+def downsampled(w, rng):
+    """The model knows nothing of summaries, so the database is gone again after the step."""
+    meter = Meter(w, rng)
+    yield meter
+    meter.check()
+    w.site.query(f'DROP DATABASE "{TARGET}"')
+    w.model.policies.remove((TARGET, "autogen"))
+    w.model.remove(lambda key: key.db == TARGET)
+
+
+@operation(cluster=True)
+def back_up_downsampled(w, rng):
+    if not w.up_to_date:
+        return False
+    with downsampled(w, rng) as meter:
+        meter.enter_model()
+        if w.scene.site in CLUSTERS:
+            backup = cluster_backup.ClusterBackup(w).make(w)
+            backup.restore(w)
+            del w.backups[backup.path.name]
+        else:
+            backup, restored = FolderBackup(w, w.machine.path("once").name), w.machine.path("site")
+            w.machine.run(*backup.command())
+            backup.restore(restored)
+            for directory in backup.path, restored:
+                meter.check(Directory(w.machine, directory))
+    return True
+
+
+@operation(sites=CLUSTERS)
+def move_downsampled(w, rng):
+    if not w.up_to_date:
+        return False
+    name, (one, other) = f"{TARGET}.meter", rng.sample(w.site.groups, 2)
+    with downsampled(w, rng) as meter:
+        for order in (
+            ("move", name, other.number),
+            ("move", name, one.number),
+            ("place", name, "--by", "host"),
+            ("move", name, other.number, "--parts", rng.randint(20, 44)),
+        ):
+            w.site.order(*order)
+            meter.check()
+        meter.expire_all()
+    return True
+
+
+@operation(cluster=True)
+def rename_downsampled(w, rng):
+    if not w.up_to_date:
+        return False
+    with downsampled(w, rng) as meter:
+        place = "-d", getattr(w.site, "dir", None)
+        if w.scene.site in CLUSTERS:
+            place = "-H", w.site.some_server().url, "--ca-file", "ca.pem"
+        options = *place, "-b", TARGET, "--save", w.machine.path("saved")
+        w.machine.run("tsm-edit", *options, "rename-measurement", "meter", "renamed")
+        expect(meter.answers(w.site) == [[], []], "the old name of a measurement has answers")
+        meter.name = "renamed"
+        meter.check()
+        meter.expire_all()
+    return True
+
+
+@operation(sites=SINGLE)
+def downsampled_visits_influxd(w, rng):
+    """As documented, the expiry is stopped first. influxd writes a point, which must count, too."""
+    if not w.up_to_date:
+        return False
+    with downsampled(w, rng) as meter:
+        meter.enter_model()
+        w.site.query(f"{meter.ALTER} DURATION INF")
+        w.focus = Key(TARGET, "autogen", "m,host=a", "i", WEEKS[2])
+        influxd.visit_influxd(w, rng)
+        w.focus = None
+        meter.check()
+        meter.expire_all()
+        counted = w.site.query("SELECT count(i) FROM m", TARGET)[0]
+        expect(counted and counted[0]["values"] == [[0, 1]], "influxd's point is lost", counted)
     return True

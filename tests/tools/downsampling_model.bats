@@ -1,0 +1,30 @@
+#!/usr/bin/env bats
+# tests/tools/downsampling_model.bats: short runs of the drawn tests of downsampling, with fixed
+# seeds. They are in tests/torture, and tests/searches.txt has longer runs.
+# shellcheck disable=SC2154 # testbed.bash sets root
+load ../lib/testbed
+
+life() {
+    [ -z "${SANITIZER-}" ] || skip "the clock is preloaded"
+    python3 "$root/tests/torture/downsampling.py" "$1"
+}
+
+@test "drawn queries give the answers of a policy that keeps its points" {
+    python3 "$root/tests/torture/followed.py"
+}
+
+@test "cron: changes during its jobs, killed jobs, an outage, a full disk and a restore" {
+    life cron
+}
+
+@test "a node: changes during sweeps, a crash, an outage, a full disk and a restore" {
+    life node
+}
+
+@test "a group: changes during sweeps, a failover, an outage, a full disk and a restore" {
+    life group
+}
+
+@test "a cluster: the same with a proxy, a split measurement and a move" {
+    life cluster
+}
