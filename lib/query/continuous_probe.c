@@ -85,8 +85,10 @@ static int read_ends(struct probing *p, const struct tsm_source *source, int64_t
     query.divert = take_points;
     query.divert_ctx = p;
     tsm_buf_puts(&text, "SELECT *::field INTO ");
-    tsm_source_print(&text, &(struct tsm_source){source->database, source->rp, .name = {0}});
-    tsm_buf_puts(&text, ":MEASUREMENT FROM ");
+    tsm_quote_ident(&text, source->database.n ? source->database : query.database);
+    tsm_buf_byte(&text, '.');
+    tsm_quote_ident(&text, source->rp);
+    tsm_buf_puts(&text, ".:MEASUREMENT FROM ");
     tsm_source_print(&text, source);
     tsm_buf_printf(&text, " WHERE time < %" PRId64, to);
     if (from > TSM_TIME_MIN)
