@@ -4,6 +4,7 @@
 #include <malloc.h>
 
 #include "base/time.h"
+#include "cli/away.h"
 #include "query/change/directory.h"
 #include "query/sweep.h"
 #include "store/disk/dir_state.h"
@@ -82,11 +83,13 @@ static int sweep_and_choose(struct expiring *x, struct tsm_expired_shard *shards
 {
     struct tsm_compact *c = x->c;
     const struct tsm_damage strict = {0};
-    const struct tsm_directory_options place = {c->fs,        c->common.data, c->program->name,
+    struct tsm_away away;
+    tsm_away_start(&away, c->common.data, 0); /* What expires is not worth a cache. */
+    const struct tsm_directory_options place = {&away.fs,     c->common.data, c->program->name,
                                                 SWEEP_MEMORY, c->jobs,        &strict};
     struct tsm_directory *directory = tsm_directory_new(&place);
     const struct tsm_query_options query = {
-        .fs = c->fs,
+        .fs = &away.fs,
         .backend = x->backend = tsm_directory_backend(directory),
         .jobs = c->jobs,
         .memory = SWEEP_MEMORY};
@@ -100,7 +103,9 @@ static int sweep_and_choose(struct expiring *x, struct tsm_expired_shard *shards
     *n = choose_released(x, shards, all);
     tsm_expiry_add_wait(c->fs, c->common.data, *n < all ? TSM_DAY : -x->waited);
     tsm_sweeps_release(&x->sweeps);
-    return tsm_directory_close(directory, err);
+    int rc = tsm_directory_close(directory, err);
+    tsm_away_end(&away);
+    return rc;
 }
 
 int tsm_compact_sweep(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t *n,

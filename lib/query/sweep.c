@@ -269,7 +269,7 @@ bool tsm_sweep_holds(const struct tsm_continuous_item *q, const struct tsm_sweep
                           : "have expired, and wait for",
                 (int)q->cq->name.n, q->cq->name.p, (int)q->db->name.n, q->db->name.p,
                 cause->code ? cause->msg : "it has not caught up",
-                goes || !cause->code
+                goes || !cause->code || cause->code == TSM_ELOCKED
                     ? ""
                     : "; DROP SHARD would free their room, but lose what is not downsampled");
     return !goes;
