@@ -43,7 +43,7 @@ static int run_and_sweep(const struct tsm_continuous_options *opt, struct tsm_la
     struct tsm_sweeps sweeps = {0};
     struct tsm_err cause = {0};
     tsm_sweeps_prepare(&sweeps, opt, runs, opt->query->now);
-    int ran = tsm_continuous_run(opt, opt->query->now, runs, err);
+    int ran = tsm_continuous_run(opt, opt->query->now, runs, &sweeps, err);
     int swept = tsm_sweeps_finish(&sweeps, opt, runs, opt->query->now, 0, &cause);
     tsm_sweeps_release(&sweeps);
     return ran != TSM_OK || swept == TSM_OK ? ran : tsm_err_set(err, swept, "%s", cause.msg);

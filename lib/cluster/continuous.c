@@ -325,7 +325,7 @@ static int64_t run_round(struct runner *r)
     if (first_group) {
         take_created(n, &r->runs);
         tsm_sweeps_prepare(&r->sweeps, &opt, &r->runs, tsm_now());
-        tsm_continuous_run(&opt, tsm_now(), &r->runs, NULL); /* errors have been reported */
+        tsm_continuous_run(&opt, tsm_now(), &r->runs, &r->sweeps, NULL); /* reports errors */
         propose_runs(r);
     }
     follow_deletes(r, &opt);

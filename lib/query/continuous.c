@@ -7,7 +7,7 @@
 #include "base/time.h"
 #include "query/continuous_list.h"
 #include "query/continuous_probe.h"
-#include "query/sweep_walk.h"
+#include "query/sweep.h"
 #include "base/banned.h"
 
 #define TURN (TSM_SEC / 4)     /* of one query that is behind; then the others have theirs */
@@ -52,6 +52,7 @@ struct turn {
 struct running {
     const struct tsm_continuous_options *opt;
     struct tsm_last_runs *runs;
+    const struct tsm_sweeps *sweeps;
     int64_t now;
     const struct tsm_meta *meta;
     struct tsm_continuous_list list;
@@ -341,8 +342,20 @@ static bool is_unknown(const struct running *r)
 
 /* ---- all queries ----------------------------------------------------------------------------- */
 
+/* `start` would protect the results of an earlier run from all corrections. A daemon prepares a
+ * query that has just been created in its next round. */
+static bool awaits_start(const struct running *r)
+{
+    if (!r->q->sweep || r->q->cq->start)
+        return false;
+    const struct tsm_sweep *s = tsm_sweeps_find(r->sweeps, r->q);
+    return s ? tsm_sweep_error_passes(s->verdict.postponed.code) : r->opt->daemon != NULL;
+}
+
 static int run_query(struct running *r, struct tsm_err *err)
 {
+    if (awaits_start(r))
+        return TSM_OK;
     if (r->q->schedule.interval > 0)
         return r->opt->daemon ? run_for_daemon(r, err) : run_for_cron(r, err);
     if (r->q->invalid.code == TSM_OK)
@@ -413,9 +426,10 @@ static int run_all(struct running *r, struct tsm_err *err)
 }
 
 int tsm_continuous_run(const struct tsm_continuous_options *opt, int64_t now,
-                       struct tsm_last_runs *r, struct tsm_err *err)
+                       struct tsm_last_runs *r, const struct tsm_sweeps *sweeps,
+                       struct tsm_err *err)
 {
-    struct running running = {.opt = opt, .runs = r, .now = now};
+    struct running running = {.opt = opt, .runs = r, .sweeps = sweeps, .now = now};
     const struct tsm_backend *backend = opt->query->backend;
     int rc = backend->meta(backend->ctx, &running.meta, err);
     if (rc != TSM_OK)

@@ -60,10 +60,14 @@ struct tsm_continuous_options {
     void *ctx;
 };
 
-/* Runs the queries that are due at `now`, each after those whose target it reads.
+struct tsm_sweeps;
+
+/* Runs the queries that are due at `now`, each after those whose target it reads. `sweeps` must
+ * have been prepared (query/sweep.h).
  * If one fails, the others still run; the first error is returned at the end. Also returns an error
  * of reading meta.db. Removes queries that no longer exist from r. */
 int tsm_continuous_run(const struct tsm_continuous_options *opt, int64_t now,
-                       struct tsm_last_runs *r, struct tsm_err *err);
+                       struct tsm_last_runs *r, const struct tsm_sweeps *sweeps,
+                       struct tsm_err *err);
 
 #endif
