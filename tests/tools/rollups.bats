@@ -138,13 +138,13 @@ hourly() {
 
 @test "queries that are not swept catch up in order, and wait for no cycle or failure" {
     begin
+    serve
     create last 'SELECT sum(v) AS v INTO coarse FROM fine GROUP BY time(1h)'
     create first 'SELECT sum(v) AS v INTO fine FROM m GROUP BY time(5m)'
     create failing 'SELECT mean(text) AS v INTO fine FROM m GROUP BY time(1h)'
     create there 'SELECT sum(v) AS v INTO b FROM a GROUP BY time(1h)'
     create back 'SELECT sum(v) AS v INTO a FROM b GROUP BY time(1h)'
     create itself 'SELECT sum(u) AS v INTO own FROM own GROUP BY time(1h)'
-    serve
     stop 0
     for series in 'm v=1,text="x"' 'a v=1' 'own u=1'; do
         points "$series" {1..4}:{01..56..5}
@@ -379,7 +379,7 @@ hourly() {
     rp=hourly points 'm v=7i' 1
     find data/data/x/raw -name '*.tsm' -exec touch -d 2023-01-01 {} +
     mkdir pool
-    tsm-ship --to "file://$PWD/pool" --evict
+    tsm-ship --to "file://$PWD/pool" --evict --older-than 1h
     [ -n "$(find data/data/x/raw -name '*.tail')" ]
     mv pool away
     sweep 72:10
