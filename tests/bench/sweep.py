@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 
-from measure import Failed, run
+from measure import Failed, bytes_below, run
 from results import BUILD, WORK, Results, fresh
 
 SCALE, REPEAT = float(os.environ.get("SCALE", 1)), int(os.environ.get("REPEAT", 3))
@@ -68,7 +68,7 @@ def on_copy(source, prepare, *words):
 
 
 def check(directory, text, wanted):
-    if (got := rows(query(directory, text))) != [[[0, wanted]]]:
+    if (got := rows(query(directory, text))) != wanted:
         raise Failed(f"{text}: {got} instead of {wanted}")
 
 
@@ -79,15 +79,18 @@ def measure_sweep(results, series, fields, hours, step):
     into = f"{SELECT} WHERE time >= {END - hours * HOUR}s AND time < {END}s GROUP BY time(1h), *"
     create = f"CREATE CONTINUOUS QUERY c ON bench BEGIN {SELECT} GROUP BY time(1h), * END"
     query(raw, f"ALTER RETENTION POLICY autogen ON bench DURATION {hours + 240}h; {create}")
-    plain, _ = on_copy(raw, (), into)
+    totals = "SELECT count(*), sum(*) FROM hourly.m"
+    plain, copy = on_copy(raw, (), into)
+    check(copy, "SELECT count(v0) FROM hourly.m", [[[0, series * hours]]])
+    wanted = rows(query(copy, totals))
     first, swept = on_copy(raw, (), "--run-continuous-queries")
-    check(swept, "SELECT count(v0) FROM hourly.m", series * hours)
+    check(swept, totals, wanted)
     # The deleted value shows that the sweep has run. Without the file one is due.
     os.remove(f"{swept}/continuous_runs")
     query(swept, f"DELETE FROM hourly.m WHERE id = '0' AND time = {END - HOUR}s")
     shutil.copytree(swept, fresh("sweep-raw"), dirs_exist_ok=True)
     again, swept = on_copy(raw, (), "--run-continuous-queries")
-    check(swept, "SELECT count(v0) FROM hourly.m", series * hours)
+    check(swept, totals, wanted)
     name = f"{series * fields:,} values an hour, {hours} hours"
     ratios = first.cpu / plain.cpu, again.cpu / plain.cpu
     cells = [f"{cost.cpu:.2f}" for cost in (plain, first, again)] + [f"{r:.2f}" for r in ratios]
@@ -109,9 +112,17 @@ def measure_first(results, raw, days):
     results.table(f"The first sweep over {days} days of 30 sensors", ["", "s", "CPU s", "MB"])
     alter = f"ALTER RETENTION POLICY autogen ON bench DOWNSAMPLE 1h AFTER {days + 10}d"
     cost, swept = on_copy(raw, [alter], "--run-continuous-queries")
-    check(swept, "SELECT sum(count_v0) FROM autogen_1h.m", 30 * days * DAY // 120)
+    wanted = rows(query(raw, "SELECT count(v0), min(v0), max(v0) FROM m GROUP BY id"))
+    stored = "SELECT sum(count_v0), min(min_v0), max(max_v0) FROM autogen_1h.m GROUP BY id"
+    check(swept, stored, wanted)
     results.row("DOWNSAMPLE 1h", [f"{cost.wall:.2f}", f"{cost.cpu:.2f}", f"{cost.memory / 1e6:.0f}"])
     results.goal("the first sweep takes under 3 s", f"{cost.wall:.2f} s", cost.wall < 3)
+    results.table("Bytes of a series for an hour", ["", "30 raw points", "their summary"])
+    for name, options in ("TSM files", ()), ("dense files", ("--dense=all",)):
+        run([f"{BUILD}/tsm-compact", "-d", swept, "--cold=0", *options])
+        check(swept, stored, wanted)
+        sizes = (bytes_below(f"{swept}/data/bench/{rp}") for rp in ("autogen", "autogen_1h"))
+        results.row(name, [f"{size / (30 * days * 24):.1f}" for size in sizes])
 
 
 def measure_queries(results, raw, days):
