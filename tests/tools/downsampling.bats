@@ -181,8 +181,11 @@ END
     q "$ALTER DURATION INF"
     cells 'SELECT count(v), sum(v) FROM m' 6,33
     points 'm,h=a v=1' 1:10
+    points 'm,h=a v=70' 0:10
     sweep 80:10
     cells 'SELECT count(v), sum(v) FROM m' 6,33
+    cells 'SELECT count(v) FROM m' 6
+    cells 'SELECT first(v) FROM m' 1
 }
 
 @test "history that is imported later counts once its shards have expired" {

@@ -83,15 +83,23 @@ class Round:
         self.directory, self.rng = directory, rng
         self.interval = rng.choice((15 * MINUTE, HOUR, HOUR, HOUR, DAY))
         self.border = BEGIN + rng.randrange(2, 8) * DAY
-        points = list(draw_points(rng))
+        self.points = points = list(draw_points(rng))
         moved = [(s, fields, self.moved_time(t)) for s, fields, t in points]
         for db, its_points in ("whole", points), ("thin", points), ("moved", moved):
             self.ask("", f"CREATE DATABASE {db} WITH SHARD DURATION 1d NAME autogen")
-            self.run("tsm-ingest", "-b", db, lines="".join("%s %s %d\n" % p for p in its_points))
+            self.write(db, its_points)
         hours = (time.time_ns() - self.border) // HOUR - 12
         clause = f"DOWNSAMPLE {self.interval // MINUTE}m AFTER {hours}h"
         self.ask("", f"ALTER RETENTION POLICY autogen ON thin {clause}")
         self.run("tsm-compact", *rng.choice(((), ("--cold=0", "--dense=all"))))
+
+    def write(self, db, points):
+        self.run("tsm-ingest", "-b", db, lines="".join("%s %s %d\n" % point for point in points))
+
+    def bring_shards_back(self):
+        """That is the state in which the border has risen, and the shards have not gone yet."""
+        self.ask("", "ALTER RETENTION POLICY autogen ON thin DURATION INF")
+        self.write("thin", (p for p in self.points if self.border - 2 * DAY <= p[2] < self.border))
 
     def moved_time(self, t):
         """The points of an interval keep their order, within its first minute."""
@@ -219,6 +227,8 @@ class Round:
         unaligned = [self.unaligned_query() for _ in range(count // 5)]
         with_rows = self.compare(aligned, "whole") + self.compare(unaligned, "moved")
         assert with_rows > count // 2, "too few answers have rows"
+        self.bring_shards_back()
+        self.compare(aligned, "whole")
         return {"queries": len(aligned + unaligned), "with rows": with_rows}
 
 

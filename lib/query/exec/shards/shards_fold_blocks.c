@@ -546,7 +546,8 @@ static int add_ends(struct worker *k, const struct tsm_agg_member *m, size_t s, 
     uint32_t key = u->keys[s * r->plan->nfields + c->field];
     int code = TSM_OK;
     bool carried = c->call->before == TSM_ALL_BEFORE;
-    int64_t t, tmin = carried ? c->tmin : r->c->tmin, tmax = carried ? c->tmax : r->c->tmax;
+    int64_t t, tmin = carried || c->tmin > r->c->tmin ? c->tmin : r->c->tmin,
+               tmax = carried ? c->tmax : r->c->tmax;
     uint64_t value;
     e.one = carried || r->formulas;
     if (c->formula != SIZE_MAX) {
@@ -587,13 +588,14 @@ static bool only_counts(const struct tsm_agg_wave *w, const struct tsm_unit *u, 
 static int count_only(struct worker *k, const struct tsm_unit *u, size_t s, size_t field)
 {
     const struct tsm_agg *a = k->w->a;
+    const struct tsm_compiled *q = a->r->c;
     uint64_t n;
     int code = tsm_control_check(a->r->plan->control, 0, k->err);
     if (code)
         return code;
     tsm_scan_expect(k->cursor->scan, tsm_unit_expected(u, a->r->plan->nfields, s, field));
     code = tsm_scan_count(k->cursor->scan, u->shard, u->keys[s * a->r->plan->nfields + field],
-                          a->r->c->tmin, a->r->c->tmax, &n, k->err);
+                          q->tmin > q->shard_tmin ? q->tmin : q->shard_tmin, q->tmax, &n, k->err);
     for (uint32_t c = k->first; c != UINT32_MAX && !code && n; c = k->w->next[c])
         if (a->calls[c].method == TSM_AGG_FOLD)
             code = add_run(k, c, &(struct piece){.window.start = TSM_TIME_MIN}, NULL, NULL,
