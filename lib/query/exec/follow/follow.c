@@ -330,5 +330,5 @@ int tsm_follow_subqueries(const struct tsm_following *f, struct tsm_run *r,
         code = give_summarized(&all[i], &calls, i, fold, err);
     code = code || r->c->descending ? code : read(r, fold, err);
     tsm_agg_release(&calls);
-    return code;
+    return code || !r->q->opt->source ? code : tsm_follow_check(r->q, err);
 }
