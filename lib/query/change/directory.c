@@ -102,7 +102,7 @@ static int open_engine(struct tsm_directory *d, struct tsm_err *err)
 {
     struct tsm_engine_options opt = {
         .dir = d->opt.dir,
-        .holder = d->holder,
+        .holder = d->opt.program,
         .memory = d->backend.write_memory,
         .jobs = d->opt.jobs,
         .wal = true,
