@@ -188,6 +188,25 @@ END
     cells 'SELECT first(v) FROM m' 1
 }
 
+@test "a counter goes on from its last summary, whatever older raw points there are" {
+    begin
+    points 'm v=10' -5
+    points 'm v=20' 5
+    points 'm v=23' 49
+    thin_out
+    q "$ALTER DURATION INF"
+    points 'm v=10' -5
+    cells 'SELECT increase(v) FROM m' 13
+    cells "SELECT increase(v) FROM m WHERE time >= $(t 48)" 3
+    q "$ALTER SHARD DURATION 7d"
+    points 'm v=11' 1
+    points 'm v=21' 30
+    cells 'SELECT increase(v) FROM m' 13
+    cells "SELECT increase(v) FROM m WHERE time >= $(t 24)" 3
+    has "SELECT time_weighted_mean(v) FROM m WHERE time >= $(t 29) AND time < $(t 31)
+        GROUP BY time(1h)" '30=21'
+}
+
 @test "history that is imported later counts once its shards have expired" {
     sample
     q "$ALTER DURATION INF"

@@ -9,7 +9,7 @@
 /* ---- the raw points -------------------------------------------------------------------------- */
 
 /* Leaves the plan as the source has opened it, and lets it read no point before `from`. A meter
- * still takes an earlier reading into account. */
+ * still takes an earlier reading into account, from the border on: older ones may have gaps. */
 static void keep_raw(struct tsm_run *r, int64_t from)
 {
     struct tsm_plan *p = r->plan;
@@ -20,6 +20,7 @@ static void keep_raw(struct tsm_run *r, int64_t from)
         if (!p->units[i].summaries.n)
             p->units[n++] = p->units[i];
     p->asked = p->nunits = n;
+    r->c->shard_tmin = r->c->shard_tmin > p->border ? r->c->shard_tmin : p->border;
     p->border = 0;
     *start = *start > from ? *start : from;
 }

@@ -92,7 +92,7 @@ static int read_counters(struct counting *k, struct tsm_err *err)
 {
     struct tsm_summary_reader *x = &k->reader;
     const struct tsm_compiled *c = x->from->r->c;
-    x->tmin = TSM_TIME_MIN;
+    x->tmin = x->from->border;
     x->tmax = c->tmax;
     x->wanted = TSM_WANTS_FIRST;
     x->take = take_first_raw;
@@ -100,6 +100,7 @@ static int read_counters(struct counting *k, struct tsm_err *err)
     if (code || (c->tmin >= x->from->border && !k->begins && !c->meter->carry))
         return code;
     x->parts = TSM_SUMMARY_BIT(LAST);
+    x->tmin = TSM_TIME_MIN;
     x->tmax = c->tmin - 1;
     x->wanted = TSM_WANTS_LAST;
     x->take = take_earlier;
@@ -112,12 +113,10 @@ static int read_counters(struct counting *k, struct tsm_err *err)
     return code ? code : tsm_summaries_read(x, err);
 }
 
-/* A raw point before the border is left from a shard that is just expiring. Then the raw rows have
- * the step over the border. */
 static int add_rows(struct counting *k, struct counter *c, struct tsm_err *err)
 {
     int code = tsm_meter_add_ends(&k->worker, &c->track, c->first, c->last, err);
-    if (!code && c->raw && c->first_raw.t >= k->reader.from->border)
+    if (!code && c->raw)
         code = tsm_meter_add_pair(&k->worker, &c->track, c->last, c->first_raw, err);
     return code ? code : tsm_meter_rows_add(&k->out, &c->track, c->number, err);
 }

@@ -143,6 +143,7 @@ static int read_earlier(struct scan *k, struct thread *t, struct stretch *s, con
 {
     int64_t lo, hi, oldest = tsm_hold_start(k->r->c->tmin, k->r->c->meter->hold);
     tsm_key_range(p->unit->shard, key_of(k, p), &lo, &hi);
+    oldest = oldest < k->r->c->shard_tmin ? k->r->c->shard_tmin : oldest;
     lo = lo < oldest ? oldest : lo;
     lo = s->any && s->last.t > lo ? s->last.t : lo;
     if (lo > hi || lo >= k->r->c->tmin)
