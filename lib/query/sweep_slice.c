@@ -346,10 +346,25 @@ static bool seems_cut(const struct slice *s, const struct tsm_point *p, const st
            (int64_t)*find(&s->found->firsts, row_of(p, f)) >= p->time;
 }
 
+/* An import or a restore can leave raw points before those that have expired. They do not end a cut
+ * history, unless summaries stand for the lost ones. */
+static int64_t whole_from(const struct tsm_continuous_item *q)
+{
+    const struct tsm_source *from = q->select->sources;
+    const struct tsm_rp *rp = tsm_continuous_policy(q, from);
+    struct tsm_downsampled d;
+    bool followed = q->select->nsources == 1 &&
+                    tsm_downsampled_find(tsm_meta_database(q->meta, from->database), rp, &d) &&
+                    d.source == rp;
+    return q->cq->expired > 0 && !followed ? q->cq->expired : TSM_TIME_MIN;
+}
+
 /* Looks for raw points before t, by the query's own columns without intervals. */
 static int read_earlier(struct slice *s, int64_t since, int64_t t, struct tsm_err *err)
 {
+    const int64_t whole_since = whole_from(s->q);
     struct tsm_select whole = s->select;
+    since = since > whole_since ? since : whole_since;
     whole.dimensions = tsm_arena_alloc(&s->arena, whole.ndimensions * sizeof(struct tsm_expr *));
     whole.ndimensions = whole.nkeys = 0;
     whole.having = NULL;
@@ -357,7 +372,7 @@ static int read_earlier(struct slice *s, int64_t since, int64_t t, struct tsm_er
     for (size_t i = 0; i < s->select.ndimensions; i++)
         if (!tsm_expr_is_call(s->select.dimensions[i], "time"))
             whole.dimensions[whole.ndimensions++] = s->select.dimensions[i];
-    return read_values(s, &whole, since, t, note_earlier, err);
+    return since < t ? read_values(s, &whole, since, t, note_earlier, err) : TSM_OK;
 }
 
 /* Decides on the doubted values of the time t. If a series and field has results before its first

@@ -227,6 +227,20 @@ hourly() {
         '49=10 50=25 51=46.25 52=55'
 }
 
+@test "a reading that is older than an expired one changes no value" {
+    begin
+    hourly 'increase(v) AS v'
+    points 'm v=10' 1
+    points 'm v=30' 25
+    points 'm v=40' 50
+    sweep 53:10
+    expire 120:10
+    q 'ALTER RETENTION POLICY raw ON x DURATION 30d'
+    points 'm v=10' 1
+    sweep 144:10
+    has "$V" '1=0 25=20 50=10'
+}
+
 @test "a run that comes after the expiry of an earlier reading keeps the step from it" {
     begin
     hourly 'increase(v) AS v'
