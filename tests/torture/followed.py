@@ -173,9 +173,11 @@ class Round:
         return f"SELECT {columns} FROM {source}{clauses} fill({fill}){order}{limit}{zone}"
 
     def unaligned_query(self):
+        """The second column keeps a selector from showing its time, which is not that of `moved`."""
         group = self.rng.choice(("", "time(7m)", "time(50m)", "time(1d, 10m)"))
         clauses = self.clauses(self.some_range(MINUTE), group, self.rng.choice(TAGS))
-        return f"SELECT {self.some_call()}, {self.some_call()} FROM m{clauses} fill(none)"
+        first, second = self.some_call(), self.some_call()
+        return f"SELECT {first}, {second if second != first else 'sum(i)'} FROM m{clauses} fill(none)"
 
     # ---- the checks ----
 
