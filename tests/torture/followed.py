@@ -36,7 +36,7 @@ RAW_ONLY = (
 
 
 def draw_points(rng):
-    """Yields series, fields and time. Series begin, pause and end, and some share their times."""
+    """Yields series, fields and time. Only host a has all fields on all days. Some share times."""
     for name, host in (("m", "a"), ("m", "b"), ("m", "c"), ("m", "d"), ("n", "a"), ("n", "b")):
         series = f"{name},host={host}" + {"a": ",zone=x", "b": ",zone=x", "c": ",zone=y"}.get(host, "")
         days = [day for day in range(BEGIN, END, DAY) if host == "a" or rng.random() < 0.5]
@@ -56,7 +56,8 @@ def draw_points(rng):
                 "s": json.dumps(rng.choice(("", "on", 'a "b"'))),
                 "b": rng.choice(("true", "false")),
             }
-            chosen = rng.sample(sorted(fields), rng.choice((3, len(fields))))
+            is_sparse = host != "a" and rng.random() < 0.5
+            chosen = rng.sample(sorted(fields), 3 if is_sparse else len(fields))
             yield series, ",".join(f"{key}={fields[key]}" for key in chosen), t
 
 
