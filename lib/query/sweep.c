@@ -234,6 +234,8 @@ void tsm_sweeps_prepare(struct tsm_sweeps *all, const struct tsm_continuous_opti
         r.s->verdict.postponed.code = TSM_OK;
         if (err.code)
             postpone(&r, &err, tsm_monotonic() - began);
+        else if (own_run(&r)) /* It may be left from a query of the same name. */
+            own_run(&r)->sweep_at = 0;
         marked |= !err.code;
     }
     if (marked)

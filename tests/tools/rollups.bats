@@ -165,6 +165,10 @@ hourly() {
     hourly 'sum(v) AS v'
     sweep 50:20
     has "$V" '1=2 30=1'
+    q 'DROP CONTINUOUS QUERY c ON x; DELETE FROM hourly.m'
+    hourly 'sum(v) AS v'
+    sweep 50:30
+    has "$V" '1=2 30=1'
 }
 
 @test "values that a new query finds stay, and gaps among them wait for the shard's last sweep" {
