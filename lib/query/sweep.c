@@ -492,6 +492,7 @@ static bool take_step(const struct round *r)
 /* Sweeps query i, once the queries whose results it reads have finished. */
 static void take_turn(struct round *r, size_t i)
 {
+    struct tsm_err cause = {0}; /* for which one of those waits */
     bool held = false;
     if (r->turns[i] != NOT_TAKEN)
         return;
@@ -500,13 +501,18 @@ static void take_turn(struct round *r, size_t i)
         if (!r->list.items[k].sweep || !tsm_continuous_feeds(&r->list.items[k], &r->list.items[i]))
             continue;
         take_turn(r, k);
+        if (r->turns[k] == UNFINISHED && !cause.code)
+            cause = tsm_sweeps_find(r->all, &r->list.items[k])->verdict.postponed;
         held |= r->turns[k] == UNFINISHED;
     }
     if (!choose(r, i))
         return;
     struct tsm_sweep *s = r->s;
     int64_t began = tsm_monotonic();
-    held |= !r->q->cq->start || began < s->retry_at;
+    if (r->q->cq->start && began >= s->retry_at)
+        s->verdict.postponed = cause;
+    else
+        held = true;
     bool goes_on = !held && (s->running || begin_sweep(r));
     r->busy |= goes_on;
     while (goes_on && s->walk.from < s->walk.to && tsm_monotonic() - began < TURN)
