@@ -23,12 +23,13 @@ from testbed import Late, end_all, fast_disk, wait_until
 
 KEEP = 3 * DAY
 HOLD = 7 * DAY  # for which a restore keeps its shards
+KEEP_PEAKS = 22 * DAY  # longer than a hold and outages can delay the last sweep of raw points
 MARGIN = HOUR  # more than the real time that passes between two jumps of the clock
 SETUP = f"""
     ALTER RETENTION POLICY autogen ON {DB} DOWNSAMPLE 1h AFTER {KEEP}s;
     CREATE RETENTION POLICY means ON {DB} DURATION INF REPLICATION 1;
     CREATE RETENTION POLICY used ON {DB} DURATION INF REPLICATION 1;
-    CREATE RETENTION POLICY peaks ON {DB} DURATION 6d REPLICATION 1 SHARD DURATION 1d;
+    CREATE RETENTION POLICY peaks ON {DB} DURATION {KEEP_PEAKS}s REPLICATION 1 SHARD DURATION 1d;
     CREATE RETENTION POLICY days ON {DB} DURATION INF REPLICATION 1;
     CREATE CONTINUOUS QUERY days ON {DB} BEGIN SELECT sum(*) AS * INTO days.:MEASUREMENT
         FROM peaks./.*/ GROUP BY time(1d), * END;
@@ -115,6 +116,7 @@ class Life:
         self.delayed = []  # readings that arrive late
         self.restored_at = 0
         self.checked = BEGIN  # Stored values have been compared until this time.
+        self.peaks = {}  # the hourly ones among them, which expire
         set_clock(self.now)
         self.site.start()
         self.site.change(f"CREATE DATABASE {DB} WITH SHARD DURATION 1d NAME autogen")
@@ -311,19 +313,19 @@ class Life:
         self.counts["values without a promise"] += len(got | wanted) - len(keys)
 
     def check_hours(self, start, end):
-        """The policy `peaks` expires, so check_days() stands for its older hours."""
         for policy, query in STORED.items():
-            first = max(start, floor(self.now) - 5 * DAY) if policy == "peaks" else start
+            first = max(start, floor(self.now) - KEEP_PEAKS + DAY) if policy == "peaks" else start
             got, wanted = self.stored(policy, query, first, end), self.computed(query, first, end)
             self.compare(policy, got, wanted, lambda *k, p=policy: (p, *k) in self.history.open)
+            self.peaks |= got if policy == "peaks" else {}
 
     def check_days(self):
-        query, wanted = STORED["peaks"], Counter()
-        for (tags, t), peak in self.computed(query, BEGIN, self.now).items():
+        """The sum of a day stays if all its hours are deleted."""
+        wanted = Counter()
+        for (tags, t), peak in self.peaks.items():
             wanted[tags, floor(t, DAY)] += peak
-        days = {(tags, floor(t, DAY)) for rp, tags, t in self.history.open if rp == "peaks"}
-        got = self.stored("days", query, BEGIN, self.now)
-        self.compare("days", got, dict(wanted), lambda *key: key in days)
+        got = self.stored("days", STORED["peaks"], BEGIN, self.now)
+        self.compare("days", got, dict(wanted), lambda *key: key not in wanted)
 
     def check(self):
         self.wait_for_expiry()
@@ -347,11 +349,12 @@ class Life:
             self.counts[day.__name__] += 1
             day()
             self.check()
-        self.jump(24 * 9)
+        self.jump(24 * 8)
         self.wait_for_expiry()
         self.ask(40)
         self.check_hours(BEGIN, self.now)
-        wait_until(lambda: self.expire_peaks(), "the hourly peaks to expire")
+        self.jump(KEEP_PEAKS // HOUR)
+        wait_until(self.expire_peaks, "the hourly peaks to expire")
         self.check_days()
         self.site.stop()
 

@@ -154,7 +154,7 @@ class OneNode(Site):
             except NO_RESPONSE:
                 server.connection.close()
                 raise
-            if status in (503, 504):
+            if status in (503, 504) or (status == 409 and b"expired during the query" in body):
                 raise ConnectionError(body)
             assert status in (200, 204), (status, body)
             return [body]
