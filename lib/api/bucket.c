@@ -6,7 +6,6 @@
 #include "api/audit.h"
 #include "api/routed.h"
 #include "query/change/change.h"
-#include "query/change/delete_plan.h"
 #include "query/context/access.h"
 #include "query/delete_rows.h"
 #include "base/banned.h"
@@ -107,49 +106,48 @@ static int relay(struct tsm_request *r, const struct tsm_relayed *what, struct t
     return rc;
 }
 
-/* A server to which the statement is relayed checks it itself. */
-static int check_delete(struct tsm_request *r, const struct tsm_relayed *what, struct tsm_err *err)
+static int delete_points(struct tsm_request *r, const struct tsm_query_scope *scope,
+                         const struct tsm_statement *st, const struct tsm_change *c,
+                         struct tsm_err *err)
 {
     struct tsm_api_call *call = tsm_call(r);
-    const struct tsm_service *s = call->api->service;
-    const struct tsm_statement *st = what->ast->statements;
-    if (st->kind != TSM_STATEMENT_DELETE || !tsm_delete_may_widen(st->u.show.condition))
-        return TSM_OK;
     struct tsm_account *account = tsm_account_enter(NULL);
+    struct tsm_query_ctx q;
     tsm_call_enter_query(r);
-    struct tsm_query_scope *scope = tsm_call_scope(r, what->database);
     const struct tsm_query_options opt = {
         .fs = &tsm_fs_posix,
         .backend = tsm_call_backend(r, scope),
         .source = scope ? scope->source : NULL,
         .show = scope ? scope->show : NULL,
         .show_ctx = scope ? scope->show_ctx : NULL,
-        .database = what->database,
-        .now = tsm_call_time(r).now,
+        .database = c->database,
+        .now = c->now,
         .jobs = 1,
         .memory = (size_t)call->opt->query_memory,
         .control = &call->control,
     };
-    int rc = scope || !s->relay ? tsm_delete_check_tags(&opt, st, err) : TSM_OK;
-    if (scope)
-        s->end_query(s->ctx, scope);
+    tsm_query_ctx_init(&q, &opt);
+    int rc = tsm_delete_execute(&q, st, c, true, err);
+    tsm_query_ctx_release(&q);
     tsm_account_enter(account);
     return rc;
 }
 
 static int carry_out(struct tsm_request *r, const struct tsm_relayed *what, struct tsm_err *err)
 {
-    struct tsm_api_call *call = tsm_call(r);
-    const struct tsm_service *s = call->api->service;
+    const struct tsm_service *s = tsm_call(r)->api->service;
+    const struct tsm_statement *st = what->ast->statements;
     struct tsm_query_scope *scope = tsm_call_scope(r, what->database);
     const struct tsm_backend *backend = tsm_call_backend(r, scope);
     if (!scope && s->relay)
         return relay(r, what, err);
+    const struct tsm_change c = {
+        .text = what->text, .database = what->database, .now = tsm_call_time(r).now};
+    int rc = st->kind == TSM_STATEMENT_DELETE ? delete_points(r, scope, st, &c, err)
+                                              : backend->change(backend->ctx, &c, err);
     if (scope)
         s->end_query(s->ctx, scope);
-    struct tsm_change c = {
-        .text = what->text, .database = what->database, .now = tsm_call_time(r).now};
-    return backend->change(backend->ctx, &c, err);
+    return rc;
 }
 
 bool tsm_bucket_change(struct tsm_request *r, struct tsm_str database, struct tsm_str statement)
@@ -164,8 +162,6 @@ bool tsm_bucket_change(struct tsm_request *r, struct tsm_str database, struct ts
     int rc = tsm_parse_query(statement, &ast, &err);
     if (rc == TSM_OK && tsm_call_asks_rights(r))
         rc = tsm_access_query(call->meta, r->user, &ast, database, &err);
-    if (rc == TSM_OK)
-        rc = check_delete(r, &what, &err);
     if (rc == TSM_OK)
         rc = carry_out(r, &what, &err);
     tsm_ast_release(&ast);

@@ -24,7 +24,6 @@
 #include "http/stream.h"
 #include "query/change/change.h"
 #include "query/change/delete_check.h"
-#include "query/change/delete_plan.h"
 #include "query/context/access.h"
 #include "query/context/rows_stream.h"
 #include "query/show/show_merge.h"
@@ -340,7 +339,7 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
         qo.show_ctx = scope->show_ctx;
         bool deletes = false; /* what they read must be complete */
         for (size_t i = 0; i < q->ast.nstatements; i++)
-            deletes = deletes || tsm_delete_plan_asks(&q->ast.statements[i]);
+            deletes = deletes || tsm_statement_deletes(&q->ast.statements[i]);
         scope->incomplete = deletes ? NULL : &skipped.texts;
         scope->skipped = qo.damage.skip_missing && !deletes ? &skipped.texts : NULL;
         scope->rp = qo.rp;

@@ -4,9 +4,11 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "format/reason.h"
+#include "influxql/parser.h"
 #include "query/change/delete_plan.h"
 #include "query/change/row_list.h"
 #include "query/change/row_search.h"
+#include "query/delete_summaries.h"
 #include "query/exec/exec.h"
 #include "query/show/show.h"
 #include "base/banned.h"
@@ -36,7 +38,9 @@ struct finding {
     struct tsm_sink sink; /* first */
     struct tsm_query_ctx q;
     struct policy policy;
-    struct tsm_change change; /* of the current part, without rows */
+    struct tsm_change change;         /* of the current part, without rows */
+    struct tsm_str measurement;       /* of that part */
+    struct tsm_downsampled summaries; /* of that part; the target is NULL if it has none */
     struct tsm_change *changes;
     size_t n, cap;
     struct tsm_arena arena; /* of their texts */
@@ -89,14 +93,22 @@ static void release_policy(struct policy *p)
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
+static struct tsm_change *add_change(struct finding *f, struct tsm_change c)
+{
+    TSM_GROW(f->changes, f->n + 1, f->cap);
+    f->changes[f->n] = c;
+    return &f->changes[f->n++];
+}
+
 static void end_list(struct finding *f)
 {
     if (!f->list.len)
         return;
-    TSM_GROW(f->changes, f->n + 1, f->cap);
-    f->changes[f->n] = f->change;
-    f->changes[f->n++].rows = tsm_arena_str(&f->arena, tsm_buf_view(&f->list));
+    add_change(f, f->change)->rows = tsm_arena_str(&f->arena, tsm_buf_view(&f->list));
     tsm_buf_reset(&f->list);
+    if (f->summaries.target)
+        tsm_summary_delete_rows(&f->summaries, f->measurement, &f->arena,
+                                add_change(f, f->changes[f->n - 1]));
 }
 
 static void end_series(struct finding *f)
@@ -139,6 +151,23 @@ static int on_series_end(struct tsm_sink *s, struct tsm_err *err)
     return TSM_OK;
 }
 
+static bool has_summaries(const struct tsm_database *db, const struct tsm_rp *rp,
+                          struct tsm_downsampled *d)
+{
+    return tsm_downsampled_find(db, rp, d) && d->source == rp && d->target;
+}
+
+/* The fields of summaries are meant only if their policy is named. */
+static bool is_hidden(const struct tsm_database *db, const struct tsm_rp *rp,
+                      const struct tsm_show *what)
+{
+    struct tsm_downsampled d;
+    for (size_t i = 0; i < what->nsources; i++)
+        if (tsm_str_eq(what->sources[i].rp, rp->name))
+            return false;
+    return tsm_downsampled_find(db, rp, &d) && d.target == rp;
+}
+
 static int find_rows(struct finding *f, const struct tsm_database *db, struct tsm_delete_part *part,
                      struct tsm_err *err)
 {
@@ -150,6 +179,9 @@ static int find_rows(struct finding *f, const struct tsm_database *db, struct ts
     if (f->policy.rp != rp)
         release_policy(&f->policy);
     f->policy.rp = rp;
+    f->measurement = part->source.name;
+    if (!has_summaries(db, rp, &f->summaries))
+        f->summaries.target = NULL;
     int rc = tsm_change_set_text(&f->change, &logged, &f->arena, err);
     if (rc == TSM_OK)
         rc = tsm_rows_search(&f->q, &part->source, part->condition, &f->sink, err);
@@ -187,18 +219,89 @@ static int make_plan(struct tsm_query_ctx *q, const struct tsm_statement *st,
     return rc;
 }
 
-/* Leaves the changes that carry the statement out in f. */
-static int prepare(struct finding *f, const struct tsm_statement *st, struct tsm_delete_plan *plan,
-                   struct tsm_err *err)
+/* Refuses names that would match all rows by being absent. */
+static int check_tags(struct tsm_query_ctx *q, const struct tsm_statement *st, struct tsm_err *err)
 {
     const struct tsm_database *db = NULL;
-    int rc = make_plan(&f->q, st, &db, plan, err);
-    for (size_t i = 0; i < plan->nparts && rc == TSM_OK; i++)
-        rc = find_rows(f, db, &plan->parts[i], err);
-    if (rc == TSM_OK && !plan->by_rows) {
-        TSM_GROW(f->changes, 1, f->cap);
-        f->changes[f->n++] = f->change;
+    struct tsm_statement by_tags = *st;
+    struct tsm_delete_plan plan = {0};
+    by_tags.kind = TSM_STATEMENT_DROP_SERIES;
+    int rc = tsm_delete_may_widen(st->u.show.condition) ? make_plan(q, &by_tags, &db, &plan, err)
+                                                        : TSM_OK;
+    tsm_delete_plan_release(&plan);
+    return rc;
+}
+
+/* A delete by rows is only checked here, as each of its lists has its own second half. */
+static int add_summaries(struct finding *f, const struct tsm_statement *st,
+                         const struct tsm_downsampled *d, bool by_rows, struct tsm_err *err)
+{
+    struct tsm_summary_delete s;
+    struct tsm_buf text = {0};
+    struct tsm_ast ast;
+    int rc = tsm_summary_delete_of(st, d, f->change.now, &f->arena, &s, err);
+    if (rc != TSM_OK || !s.nsources ||
+        (rc = tsm_summary_delete_check(&s, &f->q, by_rows, err)) != TSM_OK || by_rows)
+        return rc;
+    tsm_summary_delete_print(&s, TSM_SUMMARY_COUNT, false, &text);
+    if ((rc = tsm_parse_query(tsm_buf_view(&text), &ast, err)) == TSM_OK)
+        rc = check_tags(&f->q, ast.statements, err);
+    for (enum tsm_summary_part part = 0;
+         part < (st->kind == TSM_STATEMENT_DROP_FIELD ? TSM_SUMMARY_FIELDS : 1); part++) {
+        tsm_buf_reset(&text);
+        tsm_summary_delete_print(&s, part, true, &text);
+        add_change(f, f->change)->text = tsm_arena_str(&f->arena, tsm_buf_view(&text));
     }
+    tsm_ast_release(&ast);
+    tsm_buf_release(&text);
+    return rc;
+}
+
+/* DROP FIELD max_v must not take a part of the summaries of v. So it gets the other policies. */
+static int spare_summaries(struct finding *f, const struct tsm_database *db,
+                           struct tsm_statement st, struct tsm_err *err)
+{
+    const struct tsm_show own = st.u.show;
+    struct tsm_show *what = &st.u.show;
+    struct tsm_str field;
+    bool spares = false;
+    if (tsm_summary_part_of(own.field, &field) == TSM_SUMMARY_FIELDS)
+        return TSM_OK;
+    what->sources = tsm_arena_alloc(&f->arena, own.nsources * db->nrps * sizeof *own.sources);
+    what->nsources = 0;
+    for (const struct tsm_rp *rp = db->rps; rp < db->rps + db->nrps; rp++) {
+        const bool hidden = is_hidden(db, rp, &own);
+        spares |= hidden;
+        for (const struct tsm_source *s = own.sources; s < own.sources + own.nsources; s++) {
+            if (hidden || (s->rp.n && !tsm_str_eq(s->rp, rp->name)))
+                continue;
+            what->sources[what->nsources] = *s;
+            what->sources[what->nsources++].rp = rp->name;
+        }
+    }
+    return spares ? tsm_change_set_text(&f->change, &st, &f->arena, err) : TSM_OK;
+}
+
+/* Leaves the changes that carry the statement out in f. */
+static int prepare(struct finding *f, const struct tsm_statement *st, bool by_tags,
+                   struct tsm_delete_plan *plan, struct tsm_err *err)
+{
+    const struct tsm_database *db = NULL;
+    struct tsm_downsampled d;
+    int rc = by_tags ? check_tags(&f->q, st, err) : make_plan(&f->q, st, &db, plan, err);
+    if (rc != TSM_OK || (rc = tsm_query_ctx_meta(&f->q, err)) != TSM_OK)
+        return rc;
+    db = tsm_meta_database(f->q.meta, f->change.database);
+    if (db && db->nrps && st->kind == TSM_STATEMENT_DROP_FIELD)
+        rc = spare_summaries(f, db, *st, err);
+    if (!plan->by_rows)
+        add_change(f, f->change);
+    for (size_t i = 0; db && i < db->nrps && rc == TSM_OK; i++)
+        if (has_summaries(db, &db->rps[i], &d))
+            rc = add_summaries(f, st, &d, plan->by_rows, err);
+    for (size_t i = 0; i < plan->nparts && rc == TSM_OK; i++)
+        if (!is_hidden(db, tsm_meta_rp(db, plan->parts[i].source.rp), &st->u.show))
+            rc = find_rows(f, db, &plan->parts[i], err);
     return rc;
 }
 
@@ -254,24 +357,8 @@ static int carry_out(const struct tsm_query_ctx *q, const struct tsm_change *c, 
     return rc;
 }
 
-int tsm_delete_check_tags(const struct tsm_query_options *opt, const struct tsm_statement *st,
-                          struct tsm_err *err)
-{
-    const struct tsm_query_options reading = reading_options(opt);
-    const struct tsm_database *db = NULL;
-    struct tsm_statement by_tags = *st;
-    struct tsm_delete_plan plan = {0};
-    struct tsm_query_ctx q;
-    by_tags.kind = TSM_STATEMENT_DROP_SERIES;
-    tsm_query_ctx_init(&q, &reading);
-    int rc = make_plan(&q, &by_tags, &db, &plan, err);
-    tsm_delete_plan_release(&plan);
-    tsm_query_ctx_release(&q);
-    return rc;
-}
-
 int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
-                       const struct tsm_change *c, struct tsm_err *err)
+                       const struct tsm_change *c, bool by_tags, struct tsm_err *err)
 {
     const struct tsm_query_options reading = reading_options(q->opt);
     struct tsm_delete_plan plan = {0};
@@ -280,7 +367,7 @@ int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
         .change = *c};
     tsm_query_ctx_init(&f.q, &reading);
     f.q.write_memory = q->write_memory;
-    int rc = prepare(&f, st, &plan, err);
+    int rc = prepare(&f, st, by_tags, &plan, err);
     tsm_query_ctx_forget(&f.q);
     for (size_t i = 0; i < f.n && rc == TSM_OK; i++)
         rc = explain(carry_out(q, &f.changes[i], 0, err), &plan, err);

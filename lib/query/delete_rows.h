@@ -11,12 +11,9 @@
 #include "query/change/change.h"
 #include "query/context/context.h"
 
-/* c: what tsm_change_of() has made of st. Nothing is deleted before all rows are found. */
+/* c: what tsm_change_of() has made of st. Nothing is deleted before all rows are found. by_tags:
+ * the names in the condition are tags; those that would match all rows by missing are refused. */
 int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
-                       const struct tsm_change *c, struct tsm_err *err);
-/* For a DELETE that is to be carried out by its tags alone: refuses missing names and fields
- * that would match all rows as tags. */
-int tsm_delete_check_tags(const struct tsm_query_options *opt, const struct tsm_statement *st,
-                          struct tsm_err *err);
+                       const struct tsm_change *c, bool by_tags, struct tsm_err *err);
 
 #endif

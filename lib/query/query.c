@@ -235,7 +235,7 @@ static int run_change(struct tsm_query_ctx *q, const struct tsm_statement *st,
         if (st->kind == TSM_STATEMENT_DROP_SHARD && opt->show) /* whoever lists the shards */
             rc = opt->show(opt->show_ctx, st, sink, err);
         else if (tsm_statement_deletes(st))
-            rc = tsm_delete_execute(q, st, &c, err);
+            rc = tsm_delete_execute(q, st, &c, false, err);
         else
             rc = q->backend->change(q->backend->ctx, &c, err);
     }
