@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "base/names.h"
+#include "query/context/downsampled.h"
 #include "query/show/show_impl.h"
 
 #include "base/banned.h"
@@ -13,6 +14,21 @@ static int compare_fields(const void *a, const void *b)
     const struct tsm_name *x = a, *y = b;
     int c = tsm_str_cmp(x->s, y->s);
     return c ? c : strcmp(tsm_type_name(x->kind), tsm_type_name(y->kind));
+}
+
+static bool has_summaries(const struct tsm_shower *s, const struct tsm_shard *shard)
+{
+    for (size_t i = s->named; i < s->nshards; i++)
+        if (s->shards[i] == shard)
+            return true;
+    return false;
+}
+
+/* Every summary has a last value, in the type of its field. */
+static void add_field(struct tsm_name_set *f, struct tsm_str name, enum tsm_type type, bool summary)
+{
+    if (!summary || tsm_summary_part_of(name, &name) == TSM_SUMMARY_LAST)
+        tsm_name_set_add(f, name, type);
 }
 
 /* Collects the fields of a measurement. The kind of each name is the field's type. A shard that
@@ -25,9 +41,10 @@ static int gather(struct tsm_shower *s, struct tsm_str measurement, struct tsm_n
     tsm_shard_index_cover(&s->index, measurement);
     for (size_t i = 0; i < s->index.ncover && rc == TSM_OK; i++) {
         const struct tsm_measurement *m;
+        const bool summary = has_summaries(s, s->index.cover[i]);
         rc = tsm_measurement_find(s->index.cover[i], measurement, &m, s->err);
         for (size_t k = 0; rc == TSM_OK && m && m->indexed && k < m->nfields; k++)
-            tsm_name_set_add(f, m->fields[k].name, m->fields[k].type);
+            add_field(f, m->fields[k].name, m->fields[k].type, summary);
         if (rc != TSM_OK || !m || m->indexed)
             continue;
         rc = tsm_series_walk_start(&w, s->index.cover[i], measurement, NULL, s->err);
@@ -36,8 +53,8 @@ static int gather(struct tsm_shower *s, struct tsm_str measurement, struct tsm_n
             f->next = 0;
             const struct tsm_shard_series *series = &w.choice->series[w.at - 1];
             for (size_t k = series->first; k < series->first + series->nkeys; k++) {
-                tsm_name_set_add(f, tsm_shard_key_field(&w.choice->shard, k, w.series.n),
-                                 tsm_shard_key_type(&w.choice->shard, k));
+                add_field(f, tsm_shard_key_field(&w.choice->shard, k, w.series.n),
+                          tsm_shard_key_type(&w.choice->shard, k), summary);
             }
         }
     }

@@ -67,6 +67,7 @@ struct tsm_shower {
     /* those in the time range, of the sources' policies or of all policies */
     struct tsm_shard **shards;
     size_t nshards;
+    size_t named;                 /* Those from here on have the summaries of a source's policy. */
     struct tsm_shard_index index; /* of the shards whose contents are shown */
 };
 
@@ -83,6 +84,9 @@ int tsm_shower_is_source(const struct tsm_shower *s, struct tsm_str name);
 struct tsm_expr *tsm_shower_keys(struct tsm_shower *s);
 /* Finds the shards of each source's policy; without sources, of the default policy. */
 int tsm_shower_source_shards(struct tsm_shower *s);
+/* The policy with the summaries of rp (empty: the query's or the default one); or an empty name. */
+struct tsm_str tsm_shower_summaries(const struct tsm_query_ctx *q, struct tsm_str database,
+                                    struct tsm_str rp);
 /* Sets s->index to all shards of the database, or with tsi1 to those that were chosen above. Finds
  * their measurements, which the caller releases. */
 int tsm_shower_names(struct tsm_shower *s, struct tsm_str_list *names);

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "base/time.h"
+#include "query/context/downsampled.h"
 #include "base/banned.h"
 
 int tsm_shower_condition(struct tsm_shower *s, const struct tsm_expr *condition)
@@ -108,6 +109,17 @@ static int await_deletes(struct tsm_shower *s)
     return tsm_query_ctx_await(s->q, &reach, s->err);
 }
 
+struct tsm_str tsm_shower_summaries(const struct tsm_query_ctx *q, struct tsm_str database,
+                                    struct tsm_str rp)
+{
+    const struct tsm_database *db = tsm_meta_database(q->meta,
+                                                      database.n ? database : q->opt->database);
+    const struct tsm_rp *raw = db ? tsm_meta_rp(db, rp.n ? rp : q->opt->rp) : NULL;
+    struct tsm_downsampled d;
+    return tsm_downsampled_find(db, raw, &d) && d.source == raw && d.target ? d.target->name
+                                                                            : TSM_STR("");
+}
+
 static int add_policy(struct tsm_shower *s, struct tsm_finder *known, struct tsm_str database,
                       struct tsm_str rp)
 {
@@ -147,6 +159,14 @@ int tsm_shower_source_shards(struct tsm_shower *s)
         if (policies.n > n)
             rc = add_policy(s, &known, database, rp);
     }
+    s->named = s->nshards;
+    for (size_t i = 0; i < (show->nsources ? policies.n : 1) && rc == TSM_OK; i++) {
+        const char *key = show->nsources ? policies.items[i].s.p : NULL;
+        const struct tsm_str database = key ? tsm_str_of(key) : show->database;
+        const struct tsm_str summaries = tsm_shower_summaries(
+            s->q, database, tsm_str_of(key ? key + database.n + 1 : ""));
+        rc = summaries.n ? add_policy(s, &known, database, summaries) : TSM_OK;
+    }
     tsm_name_set_release(&policies);
     tsm_finder_release(&known);
     return rc;
@@ -158,9 +178,22 @@ static int find_shards(struct tsm_shower *s, int64_t tmin, int64_t tmax, struct 
     int rc = await_deletes(s);
     if (rc != TSM_OK)
         return rc;
-    if (s->rp.n)
-        return tsm_query_ctx_shards(s->q, s->database, s->rp, tmin, tmax, shards, n, s->err);
-    return tsm_query_ctx_all_shards(s->q, s->database, tmin, tmax, shards, n, s->err);
+    if (!s->rp.n)
+        return tsm_query_ctx_all_shards(s->q, s->database, tmin, tmax, shards, n, s->err);
+    const struct tsm_str summaries = tsm_shower_summaries(s->q, s->database, s->rp);
+    struct tsm_shard **more = NULL;
+    size_t nmore = 0;
+    if (summaries.n)
+        rc = tsm_query_ctx_shards(s->q, s->database, summaries, tmin, tmax, &more, &nmore, s->err);
+    if (rc == TSM_OK)
+        rc = tsm_query_ctx_shards(s->q, s->database, s->rp, tmin, tmax, shards, n, s->err);
+    if (rc == TSM_OK && nmore) {
+        *shards = tsm_realloc_array(*shards, *n + nmore, sizeof(struct tsm_shard *));
+        memcpy(*shards + *n, more, nmore * sizeof(struct tsm_shard *));
+        *n += nmore;
+    }
+    tsm_free(more);
+    return rc;
 }
 
 static int find_indexed(struct tsm_shower *s, struct tsm_shard ***shards, size_t *n)

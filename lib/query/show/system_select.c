@@ -5,6 +5,7 @@
 
 #include "base/sort.h"
 #include "query/exec/series/series_rows.h"
+#include "query/show/show_impl.h"
 
 #include "base/banned.h"
 
@@ -93,11 +94,11 @@ static struct tsm_expr *call(struct tsm_arena *a, const char *name, struct tsm_e
 }
 
 /* The sources, with the database after ON. If there are none: all measurements. */
-static int make_sources(struct tsm_system_select *x, const struct tsm_show *show,
+static int make_sources(struct tsm_system_select *x, const struct tsm_show *show, bool summaries,
                         struct tsm_err *err)
 {
     size_t n = show->nsources ? show->nsources : 1;
-    struct tsm_source *sources = tsm_arena_calloc(&x->arena, n * sizeof *sources);
+    struct tsm_source *sources = tsm_arena_calloc(&x->arena, 2 * n * sizeof *sources);
     if (show->nsources) {
         memcpy(sources, show->sources, n * sizeof *sources);
     } else {
@@ -108,7 +109,7 @@ static int make_sources(struct tsm_system_select *x, const struct tsm_show *show
         sources[0].regex->u.regex.text = TSM_STR(".+");
         sources[0].regex->u.regex.re = x->all;
     }
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0, named = n; i < named; i++) {
         const struct tsm_database *db;
         const struct tsm_rp *rp;
         if (sources[i].database.n == 0)
@@ -119,6 +120,9 @@ static int make_sources(struct tsm_system_select *x, const struct tsm_show *show
             rc = tsm_query_ctx_rp(x->q, name, sources[i].rp, &db, &rp, err);
         if (rc != TSM_OK)
             return rc;
+        sources[n] = sources[i];
+        sources[n].rp = tsm_shower_summaries(x->q, name, sources[i].rp);
+        n += summaries && sources[n].rp.n;
     }
     x->select.sources = sources;
     x->select.nsources = n;
@@ -198,7 +202,7 @@ int tsm_system_select_open(struct tsm_system_select *x, struct tsm_query_ctx *q,
     *x = (struct tsm_system_select){.q = q};
     make_select(x, show, condition, aggregate);
     tsm_cursor_init(&x->cursor, NULL);
-    int rc = make_sources(x, show, err);
+    int rc = make_sources(x, show, !aggregate, err);
     if (rc == TSM_OK)
         rc = tsm_compile(&x->arena, &x->select, q->opt, &x->compiled, err);
     if (rc == TSM_OK)
