@@ -523,7 +523,7 @@ static int execute(struct step *s, struct tsm_err *err)
 
 static bool share_shard(const struct tsm_edit_entry *a, const struct tsm_edit_entry *b)
 {
-    return a->shard_from == b->shard_from && tsm_str_eq(a->rp, b->rp);
+    return a->shard_from == b->shard_from && a->part == b->part && tsm_str_eq(a->rp, b->rp);
 }
 
 static struct step step_of(struct tsm_editor *e, size_t i, bool shard, enum tsm_edit_side to)
@@ -533,6 +533,7 @@ static struct step step_of(struct tsm_editor *e, size_t i, bool shard, enum tsm_
                      to,        i,
                      i + 1,     x[i].first,
                      x[i].last, .oldest = INT64_MAX}; /* if the policy was dropped */
+    tsm_edit_command_enter(&e->command, x[i].part);
     while (shard && s.begin > 0 && share_shard(&x[s.begin - 1], &x[i]))
         s.begin--;
     while (shard && s.end < e->saved.n && share_shard(&x[s.end], &x[i]))
@@ -594,6 +595,23 @@ static int take_step(struct step *s, struct tsm_err *err)
     return rc;
 }
 
+/* It comes last, as a sweep would fill results again from points that are not edited yet. */
+static int remove_stale(struct tsm_editor *e, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < e->saved.n && rc == TSM_OK; i++) {
+        struct step s = step_of(e, i, false, TSM_AFTER);
+        const struct tsm_rp *rp = tsm_meta_rp(e->catalog.databases, e->saved.entries[i].rp);
+        bool read = false;
+        for (size_t k = 0; k < e->queries.n; k++)
+            read |= rp && tsm_sweep_reads(&e->queries.items[k], rp);
+        if (read && (rc = load(&s, i, err)) == TSM_OK)
+            rc = tsm_edit_remove_stale(e, rp->name, &s.chunk, err);
+        tsm_edit_chunk_release(&s.chunk);
+    }
+    return rc;
+}
+
 int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *err)
 {
     struct tsm_edit_saved *f = &e->saved;
@@ -617,7 +635,8 @@ int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *
     }
     /* Without the canary, the next run could not repeat the last step. */
     int rc = e->guarded ? tsm_edit_saved_sync(f, err) : TSM_OK;
-    if (rc != TSM_OK || (rc = tsm_edit_end_watch(e, err)) != TSM_OK)
+    if (rc != TSM_OK || (rc = remove_stale(e, err)) != TSM_OK ||
+        (rc = tsm_edit_end_watch(e, err)) != TSM_OK)
         return rc;
     f->phase = forward ? TSM_EDIT_EDITED : TSM_EDIT_UNDONE;
     rc = tsm_edit_saved_sync(f, err);

@@ -10,6 +10,7 @@
 #include "influxql/extension.h"
 #include "influxql/parser.h"
 #include "query/change/delete_check.h"
+#include "query/context/downsampled.h"
 #include "query/expr/math_call.h"
 #include "query/expr/reduce.h"
 #include "base/banned.h"
@@ -334,6 +335,7 @@ int tsm_edit_command_parse(struct tsm_edit_command *c, const struct tsm_edit_arg
     int rc = parse_verb(c, r->words, err);
     if (rc != TSM_OK || (rc = parse_shift(c, r->by, err)) != TSM_OK)
         return rc;
+    memcpy(c->own_field, c->field, sizeof c->field);
     struct tsm_str name = c->tag[TSM_AFTER].p ? c->tag[TSM_AFTER] : c->field[TSM_AFTER];
     if (name.p && (!name.n || tsm_str_eq(name, TSM_STR("time"))))
         return tsm_err_set(err, TSM_EUSAGE, "no tag or field can be named '%s'", name.p);
@@ -374,6 +376,15 @@ int tsm_edit_command_bind(struct tsm_edit_command *c, const struct tsm_name_set 
     tsm_name_set_release(&v.inputs);
     tsm_buf_release(&text);
     return v.rc;
+}
+
+void tsm_edit_command_enter(struct tsm_edit_command *c, uint64_t part)
+{
+    struct tsm_arena *a = &c->tree.arena;
+    for (size_t i = 0; i < 2; i++)
+        c->field[i] = part ? tsm_arena_str(a, tsm_summary_name(a, (enum tsm_summary_part)(part - 1),
+                                                               c->own_field[i]))
+                           : c->own_field[i];
 }
 
 void tsm_edit_command_release(struct tsm_edit_command *c)

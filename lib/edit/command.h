@@ -33,7 +33,8 @@ struct tsm_edit_command {
     bool in_place; /* The command changes values, but no names. */
     enum tsm_edit_choice on_conflict, on_invalid;
     struct tsm_str measurement[2];
-    struct tsm_str field[2]; /* An empty name means all fields. */
+    struct tsm_str field[2];     /* An empty name means all fields. */
+    struct tsm_str own_field[2]; /* the same, even while `field` names a part of a summary */
     struct tsm_str tag[2], tag_value;
     int64_t by;                  /* the offset of shift-time in nanoseconds, else 0 */
     enum tsm_type type;          /* the new type, for convert */
@@ -64,6 +65,8 @@ int tsm_edit_command_parse(struct tsm_edit_command *c, const struct tsm_edit_arg
  * Returns TSM_EUSAGE for a name that cannot be used. */
 int tsm_edit_command_bind(struct tsm_edit_command *c, const struct tsm_name_set *keys,
                           struct tsm_err *err);
+/* Aims c at a part of its field's summaries: 1 + enum tsm_summary_part, or 0 for the field itself. */
+void tsm_edit_command_enter(struct tsm_edit_command *c, uint64_t part);
 void tsm_edit_command_release(struct tsm_edit_command *c);
 
 /* Returns true if the command takes values from series s, ignoring --where. Then `key` is set to

@@ -269,8 +269,8 @@ static void guard_downsampled(struct report *r, const struct tsm_continuous_clau
     struct tsm_buf text = {0};
     tsm_buf_printf(&text,
                    "retention policy %s has the results of continuous query %.*s: an interval in "
-                   "which %s changed gets only one tag, and may be counted twice; where raw points "
-                   "remain, delete these results and downsample again",
+                   "which %s changed gets only one tag, and may be counted twice, unless a sweep "
+                   "computes it again",
                    rp, (int)name.n, name.p, e->command.tag->p);
     e->opt->warn(e->opt->ctx, tsm_buf_cstr(&text));
     tsm_buf_release(&text);
@@ -280,7 +280,7 @@ static void guard_downsampled(struct report *r, const struct tsm_continuous_clau
 void tsm_edit_advise_delete(const struct tsm_editor *e, struct tsm_buf *out)
 {
     char duration[TSM_TIME_TEXT_MAX];
-    if (e->command.by < 0)
+    if (e->command.by < 0 || e->expiring->downsampled) /* The summaries would go, too. */
         return;
     int n = (int)tsm_format_duration_influxql(duration, e->expiring->duration);
     tsm_buf_puts(out, "; to avoid that, delete these points for good: DELETE FROM ");
@@ -337,7 +337,8 @@ static void take_query(void *report, const struct tsm_series_head *h, const stru
         tsm_ast_release(&ast);
         return;
     }
-    if (!q || uses(&s, q, &ast.arena)) {
+    bool follows = tsm_str_eq(h->name, e->reader.database) && tsm_edit_all_results_follow(e, name);
+    if (!q || (!follows && uses(&s, q, &ast.arena))) {
         struct tsm_buf text = {0};
         tsm_buf_printf(&text, "continuous query %.*s on %.*s %s %s, and is not changed",
                        (int)name.n, name.p, (int)h->name.n, h->name.p, q ? "uses" : "may use",
@@ -356,6 +357,7 @@ static void take_query(void *report, const struct tsm_series_head *h, const stru
 static int take_queries(struct tsm_editor *e, bool means_only, struct tsm_err *err)
 {
     struct report r = {.e = e, .means_only = means_only};
+    tsm_edit_command_enter(&e->command, 0);
     int rc = tsm_edit_query(&e->reader, TSM_STR("SHOW CONTINUOUS QUERIES"), take_query, &r, err);
     return rc || !r.refusal.code ? rc : tsm_err_set(err, r.refusal.code, "%s", r.refusal.msg);
 }

@@ -34,8 +34,21 @@ int tsm_edit_check(const struct tsm_edit_arguments *request, struct tsm_err *err
 static void release(struct tsm_editor *e)
 {
     tsm_edit_command_release(&e->command);
+    tsm_continuous_list_release(&e->queries);
+    tsm_free(e->catalog.databases ? e->catalog.databases->continuous : NULL);
     tsm_edit_reader_release(&e->reader);
     tsm_edit_saved_close(&e->saved);
+}
+
+/* A daemon sweeps by itself after a delete. */
+static int refill(const struct tsm_editor *e, int rc, struct tsm_err *err)
+{
+    if (rc != TSM_OK || e->stale.min > e->stale.max || !e->store->sweep ||
+        (rc = e->store->sweep(e->store->ctx, e->stale, err)) == TSM_OK)
+        return rc;
+    return tsm_err_wrap(err, rc,
+                        "the points are changed, but their results are missing until tsm-query "
+                        "--run-continuous-queries sweeps them");
 }
 
 static int finish(struct tsm_editor *e, int rc)
@@ -520,7 +533,7 @@ static int change(struct tsm_editor *e, bool fresh, struct tsm_err *err)
     if (rc != TSM_OK || e->command.expression || e->command.on_invalid == TSM_EDIT_KEEP)
         return rc;
     rc = tsm_edit_count_left(e, err);
-    if (rc == TSM_OK && r->left && e->alone && !r->expired)
+    if (rc == TSM_OK && r->left && e->alone && !r->expired && e->stale.min > e->stale.max)
         return tsm_err_set(err, TSM_EIO, "some old values could not be removed");
     return rc == TSM_OK
                ? rc
@@ -531,13 +544,16 @@ int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_argum
                  const struct tsm_edit_options *opt, struct tsm_edit_result *result,
                  struct tsm_err *err)
 {
-    struct tsm_editor e = {.store = store, .opt = opt, .result = result, .start = opt->now()};
+    struct tsm_editor e = {
+        .store = store, .opt = opt, .result = result, .start = opt->now(), .stale = TSM_NEVER};
     *result = (struct tsm_edit_result){0};
     int rc = tsm_edit_command_parse(&e.command, request, e.start, err);
     if (rc == TSM_OK)
         rc = tsm_edit_reader_open(&e.reader, store, request->database, request->rp, err);
     if (rc == TSM_OK && !opt->shared) /* for the lock; a server needs the id in the file */
         rc = tsm_edit_watch(&e, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_load_queries(&e, err);
     if (rc == TSM_OK)
         rc = open_file(&e, request, err);
     if (rc == TSM_OK && e.saved.phase == TSM_EDIT_SAVING)
@@ -549,7 +565,7 @@ int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_argum
     rc = fresh ? save(&e, request, err) : resume(&e, err);
     if (rc == TSM_OK && result->values && !opt->dry_run)
         rc = change(&e, fresh, err);
-    return finish(&e, rc);
+    return finish(&e, refill(&e, rc, err));
 }
 
 /* ---- its undo -------------------------------------------------------------------------------- */
@@ -584,7 +600,7 @@ static int check_undone(struct tsm_editor *e, struct tsm_err *err)
 int tsm_edit_undo(const struct tsm_edit_store *store, const struct tsm_edit_options *opt,
                   struct tsm_edit_result *result, struct tsm_err *err)
 {
-    struct tsm_editor e = {.store = store, .opt = opt, .result = result};
+    struct tsm_editor e = {.store = store, .opt = opt, .result = result, .stale = TSM_NEVER};
     *result = (struct tsm_edit_result){0};
     int rc = open_complete(&e.saved, opt, opt->dry_run ? O_RDONLY : O_RDWR, err);
     if (rc != TSM_OK || (rc = tsm_edit_adopt_file(&e, err)) != TSM_OK)
@@ -594,6 +610,8 @@ int tsm_edit_undo(const struct tsm_edit_store *store, const struct tsm_edit_opti
     if (rc == TSM_OK)
         rc = tsm_edit_watch(&e, err);
     if (rc == TSM_OK)
+        rc = tsm_edit_load_queries(&e, err);
+    if (rc == TSM_OK)
         rc = e.saved.phase == TSM_EDIT_UNDONE ? check_undone(&e, err) : check_data(&e, err);
     if (rc != TSM_OK || result->repeated)
         return finish(&e, rc);
@@ -602,5 +620,5 @@ int tsm_edit_undo(const struct tsm_edit_store *store, const struct tsm_edit_opti
     rc = tsm_edit_check_undo(&e, err);
     if (rc == TSM_OK && !opt->dry_run)
         rc = apply_linked(&e, TSM_BEFORE, err);
-    return finish(&e, rc);
+    return finish(&e, refill(&e, rc, err));
 }

@@ -14,6 +14,7 @@
 #include "edit/impl.h"
 #include "edit/rule.h"
 #include "format/line_fit.h"
+#include "query/context/downsampled.h"
 #include "sys/space.h"
 #include "base/banned.h"
 
@@ -33,6 +34,8 @@ struct piece {
 struct gather {
     struct tsm_editor *e;
     bool counts_only;
+    enum { OWN, FOLLOWED, ALL } times; /* which are read where results follow their raw points */
+    uint64_t part;                     /* as in struct tsm_edit_entry */
     struct tsm_edit_rule rule;
     uint64_t taken, digest; /* of all values */
     int64_t due;            /* by then a writer would have written again */
@@ -249,6 +252,12 @@ static int check_faults(const struct gather *g, struct tsm_err *err)
     if (!g->e->expiring || g->e->opt->skip_expired)
         return TSM_OK;
     struct tsm_buf advice = {0};
+    if (g->e->expiring->downsampled)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "retention policy %s has raw points that have expired or are about to, "
+                           "and cannot be written again: give it DURATION INF during the edit, or "
+                           "leave them and their summaries as they are with --skip-expired",
+                           g->e->expiring->name.p);
     tsm_edit_advise_delete(g->e, &advice);
     int rc = tsm_err_set(err, TSM_EQUERY,
                          "retention policy %s has values that have expired or are about to%s, and "
@@ -279,7 +288,8 @@ static int add_record(const struct reading *r, uint64_t values, struct tsm_err *
     struct gather *g = r->g;
     struct tsm_editor *e = g->e;
     const struct tsm_edit_entry entry = {g->policy->name, g->shard.from, g->shard.to,
-                                         r->first,        r->last,       .values = values};
+                                         r->first,        r->last,       .values = values,
+                                         .part = g->part};
     int rc = tsm_edit_saved_print(&e->saved, &entry, g->rule.types, &r->chunk, e->opt->jobs, err);
     size_t bytes = e->saved.text.len;
     e->result->saved_bytes += bytes + (e->result->saved_bytes ? 0 : HEAD_BYTES);
@@ -429,8 +439,8 @@ static int read_piece(struct gather *g, struct piece piece, struct tsm_err *err)
     if (piece.from > piece.to)
         return TSM_OK;
     part.condition = c->condition;
-    part.fields = c->ninputs ? c->inputs : part.fields;
-    part.nfields = c->ninputs ? c->ninputs : part.nfields;
+    part.fields = c->expression ? c->inputs : part.fields;
+    part.nfields = c->expression ? c->ninputs : part.nfields;
     int rc = tsm_edit_scan(&g->e->reader, part, &(struct tsm_edit_scan){on_series, on_values, &r},
                            err);
     bool whole = g->counts_only || !r.taken || fits(&r);
@@ -502,8 +512,11 @@ static int read_or_skip(struct gather *g, struct piece all, struct tsm_err *err)
 static int read_shard(struct gather *g, struct tsm_err *err)
 {
     const struct tsm_edit_command *c = &g->e->command;
-    const struct piece all = {c->from > g->shard.from ? c->from : g->shard.from,
-                              c->to < g->shard.to ? c->to : g->shard.to, 0, 1};
+    const int64_t followed = g->policy->followed;
+    struct piece all = {c->from > g->shard.from ? c->from : g->shard.from,
+                        c->to < g->shard.to ? c->to : g->shard.to, 0, 1};
+    all.from = g->times == FOLLOWED && all.from < followed ? followed : all.from;
+    all.to = g->times == OWN && all.to >= followed ? followed - 1 : all.to;
     bool partly = c->condition.n || all.from > g->shard.from || all.to < g->shard.to;
     uint64_t before = g->taken, matched = g->e->result->matched;
     if (!c->by)
@@ -543,6 +556,34 @@ static int list_shards(const struct gather *g, enum tsm_edit_side side,
                          : tsm_copier_shards(&r->copier, &part, out, err);
 }
 
+/* A field of a summary is read once for each of its parts. */
+static int read_shards(struct gather *g, const struct tsm_copier_shards *shards,
+                       struct tsm_err *err)
+{
+    struct tsm_edit_command *c = &g->e->command;
+    const bool parts = g->policy->summaries && c->own_field->n;
+    const struct tsm_edit_fault earlier = g->rule.conflicts;
+    int rc = TSM_OK;
+    g->rule.conflicts.count = g->policy->summaries ? 0 : earlier.count;
+    for (g->part = parts; g->part <= (parts ? TSM_SUMMARY_FIELDS : 0) && rc == TSM_OK; g->part++) {
+        tsm_edit_command_enter(c, g->part);
+        for (size_t i = 0; i < shards->n && rc == TSM_OK; i++) {
+            g->shard = shards->items[i];
+            rc = read_shard(g, err);
+        }
+    }
+    tsm_edit_command_enter(c, 0);
+    if (rc != TSM_OK || !g->policy->summaries)
+        return rc;
+    if (g->rule.conflicts.count) /* Whichever would win, the points of the other would be lost. */
+        return tsm_err_set(err, TSM_ECONFLICT,
+                           "retention policy %s: %.600s, and summaries cannot be merged: leave "
+                           "that interval out with --where, or DELETE one of them",
+                           g->policy->name.p, g->rule.conflicts.first.msg);
+    g->rule.conflicts = earlier;
+    return TSM_OK;
+}
+
 static int read_all(struct gather *g, struct tsm_err *err)
 {
     const struct tsm_editor *e = g->e;
@@ -550,16 +591,18 @@ static int read_all(struct gather *g, struct tsm_err *err)
     for (size_t p = 0; p < e->reader.npolicies && rc == TSM_OK; p++) {
         struct tsm_copier_shards shards = g->targets = (struct tsm_copier_shards){0};
         g->policy = &e->reader.policies[p];
+        if (g->policy->summaries && (g->times == FOLLOWED || !tsm_edit_carries_summaries(e)))
+            continue;
         g->latest = INT64_MIN;
         uint64_t before = g->rule.values, invalid = g->rule.invalid.count;
+        const uint64_t matched = e->result->matched;
         g->first_invalid = invalid ? g->first_invalid : g->policy->name.p;
         rc = list_shards(g, TSM_BEFORE, &shards, err);
         if (rc == TSM_OK && e->command.by && !g->counts_only)
             rc = list_shards(g, TSM_AFTER, &g->targets, err);
-        for (size_t i = 0; i < shards.n && rc == TSM_OK; i++) {
-            g->shard = shards.items[i];
-            rc = read_shard(g, err);
-        }
+        if (rc == TSM_OK)
+            rc = read_shards(g, &shards, err);
+        e->reader.policies[p].matched |= e->result->matched > matched;
         e->reader.policies[p].edited |= g->rule.values > before;
         e->reader.policies[p].invalid |= g->rule.invalid.count > invalid;
         if (rc == TSM_OK && e->command.by > 0 && g->latest > e->opt->now())
@@ -592,12 +635,41 @@ static int check_writers(const struct gather *g, struct tsm_err *err)
         text);
 }
 
+/* Without their raw points, results that follow those cannot be changed: a sweep would undo it. */
+static int check_followed(const struct gather *g, struct tsm_err *err)
+{
+    const struct tsm_editor *e = g->e;
+    const struct tsm_edit_policy *results = NULL;
+    struct gather rest = {.e = g->e, .counts_only = true, .times = FOLLOWED};
+    char time[TSM_TIME_TEXT_MAX] = {0};
+    struct tsm_err text;
+    for (size_t i = 0; i < e->reader.npolicies; i++) {
+        const struct tsm_edit_policy *p = &e->reader.policies[i];
+        if (p->followed == INT64_MAX && p->matched)
+            return TSM_OK;
+        results = p->followed < INT64_MAX && !p->summaries ? p : results;
+    }
+    int rc = results ? read_all(&rest, err) : TSM_OK;
+    if (rc != TSM_OK || !rest.taken)
+        return rc;
+    tsm_format_rfc3339(time, results->followed);
+    tsm_err_set(&text, TSM_ECONFLICT,
+                "the results in retention policy %s follow their raw points from %s on, and are "
+                "not edited: edit the raw points, or change the continuous query",
+                results->name.p, time);
+    if (!g->rule.values)
+        return tsm_err_set(err, text.code, "%s", text.msg);
+    e->opt->warn(e->opt->ctx, text.msg);
+    return TSM_OK;
+}
+
 int tsm_edit_gather(struct tsm_editor *e, struct tsm_err *err)
 {
     struct gather g = {.e = e, .rule.command = &e->command};
     g.rule.types = &g.target.types;
-    int rc = read_all(&g, err);
-    if (rc != TSM_OK)
+    int rc = tsm_edit_plan_results(e, err);
+    if (rc != TSM_OK || (rc = read_all(&g, err)) != TSM_OK ||
+        (rc = check_followed(&g, err)) != TSM_OK)
         return rc;
     e->result->values = g.rule.values;
     e->result->conflicts = g.rule.conflicts.count;
@@ -613,6 +685,9 @@ int tsm_edit_gather(struct tsm_editor *e, struct tsm_err *err)
 int tsm_edit_count_left(struct tsm_editor *e, struct tsm_err *err)
 {
     struct gather g = {.e = e, .counts_only = true};
+    /* Results without raw points keep the old name, until the edit is repeated. */
+    if (!e->command.in_place && !e->result->expired && !tsm_edit_tests_fields(e))
+        g.times = ALL;
     int rc = read_all(&g, err);
     e->result->left = g.taken;
     return rc;

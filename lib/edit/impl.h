@@ -5,6 +5,7 @@
 #include "base/time.h"
 #include "edit/reader.h"
 #include "edit/saved.h"
+#include "query/continuous_list.h"
 
 struct tsm_editor {
     const struct tsm_edit_store *store;
@@ -20,6 +21,9 @@ struct tsm_editor {
     bool guarded;       /* This type conversion stops if it might restore deleted values. */
     bool recorded;      /* This run has called tsm_edit_record(). */
     const struct tsm_edit_policy *expiring; /* a policy with values too old to edit, or NULL */
+    struct tsm_meta catalog;                /* the database's policies and continuous queries */
+    struct tsm_continuous_list queries;
+    struct tsm_period stale; /* the times of the results that this run has deleted */
 };
 
 /* Returns the earliest timestamp that policy p will still accept in `margin` nanoseconds. */
@@ -137,6 +141,23 @@ struct tsm_edit_search {
 /* Searches the part of the database that q selects for a value computed by e, an earlier run of
  * `tsm-edit set-field`. Returns 1 if there is one, 0 if not, or a negative error. */
 int tsm_edit_find_results(const struct tsm_edit_search *q, struct tsm_editor *e,
+                          struct tsm_err *err);
+
+/* swept.c: fills e->queries. With -p, the policy of its summaries is edited, too. */
+int tsm_edit_load_queries(struct tsm_editor *e, struct tsm_err *err);
+/* For a bound command: sets `followed` in each policy. Returns TSM_ECONFLICT if an older result
+ * would become wrong. */
+int tsm_edit_plan_results(struct tsm_editor *e, struct tsm_err *err);
+bool tsm_edit_tests_fields(const struct tsm_editor *e);
+/* Whether the command does to summaries what it does to their raw points. */
+bool tsm_edit_carries_summaries(const struct tsm_editor *e);
+/* Whether the user need not care for any result of the database's query with this name. */
+bool tsm_edit_all_results_follow(const struct tsm_editor *e, struct tsm_str name);
+/* The border from which a sweep of q fills the results of these edited points; or INT64_MAX. */
+int64_t tsm_edit_refilled_from(const struct tsm_editor *e, const struct tsm_continuous_item *q,
+                               struct tsm_str rp, struct tsm_str measurement);
+/* stale.c: deletes those results for both sides of a chunk, and widens e->stale. */
+int tsm_edit_remove_stale(struct tsm_editor *e, struct tsm_str rp, const struct tsm_edit_chunk *c,
                           struct tsm_err *err);
 
 /* continuous.c: reports the continuous queries that use what the command changes. Returns

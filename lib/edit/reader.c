@@ -51,6 +51,8 @@ static void take_policy(void *reader, const struct tsm_series_head *h, const str
         .name = tsm_arena_str(&r->arena, tsm_copier_cell(h, c, 0, row)),
         .duration = duration_of(tsm_copier_cell(h, c, 1, row)),
         .shard_duration = duration_of(tsm_copier_cell(h, c, 2, row)),
+        .past_limit = duration_of(tsm_copier_cell(h, c, 5, row)),
+        .followed = INT64_MAX,
     };
 }
 
@@ -64,11 +66,14 @@ int tsm_edit_reader_open(struct tsm_edit_reader *r, const struct tsm_edit_store 
     tsm_quote_ident(&text, r->database);
     int rc = tsm_edit_query(r, tsm_buf_view(&text), take_policy, r, err);
     tsm_buf_release(&text);
+    r->nall = r->npolicies;
     if (rc != TSM_OK || !rp)
         return rc;
     for (size_t i = 0; i < r->npolicies; i++) {
         if (tsm_str_eq(r->policies[i].name, tsm_str_of(rp))) {
-            r->policies[0] = r->policies[i];
+            const struct tsm_edit_policy named = r->policies[i];
+            r->policies[i] = r->policies[0];
+            r->policies[0] = named;
             r->npolicies = 1;
             r->chosen = true;
             return TSM_OK;

@@ -9,7 +9,11 @@
 
 struct tsm_edit_policy {
     struct tsm_str name;
-    int64_t duration, shard_duration;
+    int64_t duration, shard_duration, past_limit;
+    int64_t followed; /* From this time on its values are results that follow their raw points. */
+    bool downsampled; /* It has summaries in another policy. */
+    bool summaries;   /* It has those of a policy that is edited. */
+    bool matched;     /* The edit selects values in it. */
     bool mixed;   /* A field has several types across the edit's source and target measurements. */
     bool edited;  /* tsm_edit_gather() has found values to change in it. */
     bool invalid; /* Some of those get no valid result. */
@@ -19,8 +23,8 @@ struct tsm_edit_reader {
     struct tsm_copier copier;
     struct tsm_str database;
     struct tsm_edit_policy *policies;
-    size_t npolicies, cappolicies;
-    bool chosen; /* The user has named the policy. */
+    size_t npolicies, nall, cappolicies; /* The first ones are edited; the others follow. */
+    bool chosen;                         /* The user has named the policy. */
     struct tsm_arena arena;
 };
 

@@ -11,6 +11,7 @@
 #include "base/map.h"
 #include "edit/cast.h"
 #include "format/import_line.h"
+#include "query/context/downsampled.h"
 #include "base/banned.h"
 
 #define MAGIC "# tsm-edit 1 "
@@ -242,6 +243,8 @@ int tsm_edit_saved_print(struct tsm_edit_saved *s, const struct tsm_edit_entry *
     tsm_buf_printf(&s->text, "&from=%" PRId64 "&to=%" PRId64 "&first=%" PRId64 "&last=%" PRId64,
                    e->shard_from, e->shard_to, e->first, e->last);
     tsm_buf_printf(&s->text, "&values=%" PRIu64, e->values);
+    if (e->part)
+        tsm_buf_printf(&s->text, "&part=%" PRIu64, e->part);
     for (size_t i = 0; i < types->n; i++)
         tsm_edit_saved_put(&s->text, tsm_type_name(types->items[i].kind), types->items[i].s);
     tsm_buf_byte(&s->text, '\n');
@@ -263,6 +266,8 @@ static int add_entry(struct tsm_edit_saved *s, struct tsm_str head, uint64_t at,
                 tsm_parse_int(tsm_parameter(&p, TSM_STR("first")), &e.first) &&
                 tsm_parse_int(tsm_parameter(&p, TSM_STR("last")), &e.last) &&
                 tsm_parse_uint(tsm_parameter(&p, TSM_STR("values")), &e.values);
+    const struct tsm_str part = tsm_parameter(&p, TSM_STR("part"));
+    good = good && (!part.n || (tsm_parse_uint(part, &e.part) && e.part <= TSM_SUMMARY_FIELDS));
     TSM_GROW(s->entries, s->n + 1, s->cap);
     s->entries[s->n++] = e;
     tsm_arena_release(&texts);

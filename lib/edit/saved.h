@@ -30,6 +30,7 @@ struct tsm_edit_entry {
     int64_t shard_from, shard_to, first, last;
     uint64_t values; /* the number of values that the chunk changes */
     uint64_t offset;
+    uint64_t part; /* for tsm_edit_command_enter() */
 };
 
 struct tsm_edit_saved {

@@ -14,6 +14,7 @@
 #include "query/change/edit_plan.h"
 #include "query/change/removal.h"
 #include "query/context/options.h"
+#include "store/read/period.h"
 
 /* This error means that another client may have changed the edited points since watch(), or that
  * the tracking of such changes was lost. The request may be partly executed. Watch and read
@@ -45,6 +46,8 @@ struct tsm_edit_store {
      * that hold the source. It needs no watch(), and may append a warning. */
     int (*prepare)(void *ctx, const struct tsm_edit_plan *plan, struct tsm_buf *warning,
                    struct tsm_err *err);
+    /* Sweeps the continuous queries over these times, and ends the watch. NULL: a daemon does. */
+    int (*sweep)(void *ctx, struct tsm_period times, struct tsm_err *err);
 };
 
 /* Opens opt->database in opt->dir, also using opt's fs, jobs, memory and now. What opt points to

@@ -11,7 +11,9 @@
 #include "base/time.h"
 #include "edit/lines.h"
 #include "query/change/canary.h"
+#include "query/change/directory.h"
 #include "query/query.h"
+#include "query/sweep.h"
 #include "store/disk/data_lock.h"
 #include "store/disk/dir_state.h"
 #include "store/engine/engine.h"
@@ -155,13 +157,48 @@ static int prepare(void *ctx, const struct tsm_edit_plan *plan, struct tsm_buf *
     return rc;
 }
 
-static void close_store(void *ctx)
+static void close_engine(struct directory *d)
 {
-    struct directory *d = ctx;
     struct tsm_account *account = tsm_account_enter(NULL);
     tsm_engine_close(d->engine);
+    d->engine = NULL;
     tsm_account_enter(account);
-    tsm_free(d);
+}
+
+/* tsm_sweeps_finish() returns the failures. */
+static void ignore_report(void *ctx, const struct tsm_continuous_report *r)
+{
+    (void)ctx, (void)r;
+}
+
+static int sweep(void *ctx, struct tsm_period times, struct tsm_err *err)
+{
+    struct directory *d = ctx;
+    const struct tsm_damage strict = {0};
+    const struct tsm_directory_options place = {d->opt.fs,     d->opt.dir,  "tsm-edit",
+                                                d->opt.memory, d->opt.jobs, &strict};
+    struct tsm_sweeps all = {0};
+    close_engine(d);
+    struct tsm_directory *directory = tsm_directory_new(&place);
+    const struct tsm_query_options query = {.fs = d->opt.fs,
+                                            .backend = tsm_directory_backend(directory),
+                                            .database = d->opt.database,
+                                            .jobs = d->opt.jobs,
+                                            .memory = d->opt.memory};
+    const struct tsm_continuous_options opt = {.query = &query, .report = ignore_report};
+    tsm_sweeps_prepare(&all, &opt, NULL, tsm_now());
+    for (size_t i = 0; i < all.n; i++)
+        all.items[i].asked = times;
+    int rc = tsm_sweeps_finish(&all, &opt, NULL, tsm_now(), 0, err);
+    int closed = tsm_directory_close(directory, rc == TSM_OK ? err : &(struct tsm_err){0});
+    tsm_sweeps_release(&all);
+    return rc == TSM_OK ? closed : rc;
+}
+
+static void close_store(void *ctx)
+{
+    close_engine(ctx);
+    tsm_free(ctx);
 }
 
 int tsm_edit_store_directory(const struct tsm_query_options *opt, struct tsm_edit_store *s,
@@ -175,7 +212,7 @@ int tsm_edit_store_directory(const struct tsm_query_options *opt, struct tsm_edi
         return rc;
     struct directory *d = tsm_calloc(1, sizeof *d);
     d->opt = *opt;
-    d->opt.omit_empty_columns = true;
+    d->opt.omit_empty_columns = d->opt.list_items = true;
     d->opt.damage = (struct tsm_damage){.incomplete = tsm_damage_refuse};
     *s = (struct tsm_edit_store){.ctx = d,
                                  .ask = ask,
@@ -184,6 +221,7 @@ int tsm_edit_store_directory(const struct tsm_query_options *opt, struct tsm_edi
                                  .remove = remove_spans,
                                  .close = close_store,
                                  .shards = list_shards,
-                                 .prepare = prepare};
+                                 .prepare = prepare,
+                                 .sweep = sweep};
     return TSM_OK;
 }

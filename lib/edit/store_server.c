@@ -38,6 +38,7 @@ static int ask(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm
     const struct tsm_remote_query q = {.text = text,
                                        .database = s->database,
                                        .damage = {.incomplete = note_incomplete, .ctx = &lack},
+                                       .settings = "items=true",
                                        .rows = true,
                                        .strong = true};
     int rc = tsm_remote_query_run(s->client, &q, sink, NULL, err);
@@ -197,7 +198,7 @@ int tsm_edit_store_server(struct tsm_client *client, struct tsm_str database,
                            tsm_client_name(client));
     struct server *own = tsm_alloc(sizeof *own);
     *own = (struct server){.client = client, .database = database, .most = TSM_REMOVAL_BYTES};
-    *s = (struct tsm_edit_store){own,          ask,         watch, write_lines,
-                                 remove_spans, close_store, NULL,  prepare};
+    *s = (struct tsm_edit_store){own,         ask,  watch,   write_lines, remove_spans,
+                                 close_store, NULL, prepare, NULL};
     return TSM_OK;
 }

@@ -686,7 +686,7 @@ shift_over_borders() {
     has 'm v=1 1' 'm v=2.5 2' 'o count=2i,mean=1.75,peak=2.5 0'
 }
 
-# Downsamples the database x as setup-downsampling.sh does.
+# A continuous query that is not swept, as the raw points never expire.
 downsample() {
     local select='SELECT mean(*) AS *, max(w) AS w_max, count(w) AS n, last(/_total$/) AS *
         INTO hourly.:MEASUREMENT FROM autogen./.*/'

@@ -37,7 +37,7 @@ struct tsm_query_options {
     const char *hidden_tag;
     void *text_ctx;
     /* For another machine that merges answers: SHOW … CARDINALITY lists what it would count, except
-     * series. */
+     * series. For tsm-edit, policies have their limits, and continuous queries their two times. */
     bool list_items;
     /* A series of the answer may come in several parts, which leave out their empty columns. */
     bool omit_empty_columns;

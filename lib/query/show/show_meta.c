@@ -90,7 +90,8 @@ int tsm_show_policies(struct tsm_query_ctx *q, struct tsm_str database, struct t
 {
     const char *names[MOST_COLUMNS] = {"name",     "duration",         "shardGroupDuration",
                                        "replicaN", "futureWriteLimit", "pastWriteLimit"};
-    size_t last = q->opt->dialect == TSM_DIALECT_1_12 ? DEFAULT_AFTER_LIMITS : FIRST_LIMIT;
+    size_t last = q->opt->dialect == TSM_DIALECT_1_12 || q->opt->list_items ? DEFAULT_AFTER_LIMITS
+                                                                            : FIRST_LIMIT;
     struct tsm_column_head heads[MOST_COLUMNS];
     struct tsm_series_head head;
     const struct tsm_database *db;
@@ -284,7 +285,7 @@ static bool may_see_query(struct tsm_query_ctx *q, const struct tsm_database *db
 
 int tsm_show_continuous_queries(struct tsm_query_ctx *q, struct tsm_sink *sink, struct tsm_err *err)
 {
-    static const char *const names[] = {"name", "query"};
+    static const char *const names[] = {"name", "query", "start", "expired"};
     struct tsm_column_head heads[MOST_COLUMNS];
     struct tsm_series_head head;
     int rc = TSM_OK;
@@ -292,12 +293,14 @@ int tsm_show_continuous_queries(struct tsm_query_ctx *q, struct tsm_sink *sink, 
         const struct tsm_database *db = &q->meta->databases[i];
         if (!tsm_query_ctx_may(q, TSM_PRIVILEGE_READ, db->name))
             continue;
-        rc = begin(sink, db->name, names, 2, heads, &head, err);
+        rc = begin(sink, db->name, names, q->opt->list_items ? 4 : 2, heads, &head, err);
         for (size_t k = 0; k < db->ncontinuous && rc == TSM_OK; k++) {
             if (!may_see_query(q, db, &db->continuous[k]))
                 continue;
             struct tsm_cells cells[] = {STRING(&db->continuous[k].name),
-                                        STRING(&db->continuous[k].query)};
+                                        STRING(&db->continuous[k].query),
+                                        {.type = TSM_INTEGER, .v.i = &db->continuous[k].start},
+                                        {.type = TSM_INTEGER, .v.i = &db->continuous[k].expired}};
             rc = give(sink, cells, err);
         }
         if (rc == TSM_OK)
