@@ -330,7 +330,8 @@ static void warn_of_extension(const struct tsm_continuous_item *q)
         const struct tsm_rp *rp = tsm_continuous_policy(q, from);
         if (rp && rp->duration && rp != q->target && rp != told)
             say("warning: under influxd its raw points will expire without being downsampled; to "
-                "keep them: ALTER RETENTION POLICY %s DURATION INF",
+                "keep them%s: ALTER RETENTION POLICY %s DURATION INF",
+                q->downsamples ? ", as tsm-switch off does" : "",
                 name_on(&name, rp->name, from->database.n ? from->database : q->db->name));
         told = rp;
     }

@@ -144,6 +144,22 @@ refused() {
     [[ $output == *'cannot run'* && $output != *expire* ]]
 }
 
+@test "off stops the expiry of a downsampled policy, and names the statement that resumes it" {
+    policies() { tsm-query -H "$(url 0)" -b db -f csv 'SHOW RETENTION POLICIES' | grep '^r p,'; }
+    tsm-switch on
+    tsm-query -H "$(url 0)" 'CREATE RETENTION POLICY "r p" ON db DURATION INF REPLICATION 1;
+        ALTER RETENTION POLICY "r p" ON db DOWNSAMPLE 1h AFTER 30d'
+    run -0 tsm-switch -n off
+    [[ $output == *'db."r p" would no longer expire'* && $(policies) == 'r p,720h'* ]]
+    run -0 tsm-switch off
+    [[ $(policies) == 'r p,0s,'* && $output =~ run:\ (ALTER.*0s) ]]
+    resume=${BASH_REMATCH[1]}
+    tsm-switch on
+    tsm-query -H "$(url 0)" "$resume"
+    [[ $(policies) == 'r p,720h'* ]]
+    tsm-query -H "$(url 0)" 'SHOW CONTINUOUS QUERIES' | grep -F 'downsample(*)'
+}
+
 @test "off reports an influxd that does not start" {
     tsm-switch on
     echo '[' >>influxdb.conf
