@@ -2,6 +2,7 @@
 # copy-database.sh FROM DATABASE TO [NEW NAME]: a database with all its retention policies and
 # points into another directory, or under another name. Running it again writes the same points
 # again, which changes nothing. Users, continuous queries and subscriptions are not copied.
+# A downsampled policy needs DURATION INF before, and its DOWNSAMPLE statement again afterwards.
 set -eu
 { [ $# -ge 3 ] && [ $# -le 4 ]; } || { echo "usage: $0 FROM DATABASE TO [NEW NAME]" >&2 && exit 2; }
 from=$1 old=$2 to=$3 new=${4:-$2} tab=$(printf '\t')

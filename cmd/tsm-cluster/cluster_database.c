@@ -24,6 +24,7 @@
 #include "influxql/ast.h"
 #include "client/remote_writer.h"
 #include "proxy/router.h"
+#include "query/context/downsampled.h"
 #include "store/disk/data_dir.h"
 #include "store/inspect/export.h"
 #include "base/banned.h"
@@ -118,6 +119,20 @@ static int set_limits(struct restoring *r, const struct tsm_rp *rp, struct tsm_e
     tsm_write_limits_print(&tail, &rp->limits);
     int rc = run(r, "ALTER", &rp->name, tsm_buf_cstr(&tail), err);
     tsm_buf_release(&tail);
+    return rc;
+}
+
+/* After the points, as its first sweep finds out from them which raw points have expired. */
+static int resume_downsampling(struct restoring *r, const struct tsm_database *db,
+                               const struct tsm_rp *rp, struct tsm_err *err)
+{
+    struct tsm_downsampled d;
+    struct tsm_buf text = {0};
+    if (!tsm_downsampled_find(db, rp, &d) || d.target != rp)
+        return TSM_OK;
+    tsm_downsampling_print(&text, r->name, d.source->name, rp->name, d.interval);
+    int rc = tsm_remote_writer_statement(r->writer, tsm_buf_view(&text), err);
+    tsm_buf_release(&text);
     return rc;
 }
 
@@ -225,7 +240,8 @@ static int copy_database(struct restoring *r, const struct tsm_database *db, boo
         for (r->part = r->parts; r->part < r->parts + r->nparts && rc == TSM_OK; r->part++)
             rc = copy_policy(r, db->rps[i].name, err);
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
-        rc = set_limits(r, &db->rps[i], err);
+        if ((rc = set_limits(r, &db->rps[i], err)) == TSM_OK)
+            rc = resume_downsampling(r, db, &db->rps[i], err);
     return rc == TSM_OK ? run(r, "DROP", &TSM_STR(MARK), "", err) : rc;
 }
 
@@ -245,9 +261,13 @@ static void tell(const struct restoring *r, const struct tsm_database *db,
             tsm_cluster_say(c, "its policy %.*s keeps everything; that of the backup kept %.*s",
                             (int)db->rps[i].name.n, db->rps[i].name.p,
                             (int)tsm_format_duration_go(duration, db->rps[i].duration), duration);
-    for (size_t i = 0; i < db->ncontinuous; i++)
-        tsm_cluster_say(c, "its continuous query %.*s is not restored",
-                        (int)db->continuous[i].name.n, db->continuous[i].name.p);
+    for (size_t i = 0; i < db->ncontinuous; i++) {
+        const struct tsm_continuous *q = &db->continuous[i];
+        struct tsm_downsampled d;
+        if (!tsm_downsampled_find(db, tsm_meta_rp(db, q->name), &d) || d.query != q)
+            tsm_cluster_say(c, "its continuous query %.*s is not restored", (int)q->name.n,
+                            q->name.p);
+    }
 }
 
 static int restore(struct restoring *r, const struct tsm_database *db, struct tsm_err *err)

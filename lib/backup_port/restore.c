@@ -16,6 +16,7 @@
 #include "influxql/ast.h"
 #include "backup_port/shard_archive.h"
 #include "query/change/change.h"
+#include "query/context/downsampled.h"
 #include "store/disk/data_dir.h"
 #include "store/engine/retention.h"
 #include "store/inspect/export.h"
@@ -29,6 +30,7 @@ enum { PIECE = 256 << 10, TRIES = 600, PAUSE_MS = 100, SECONDS_AT_STOP = 5 };
 struct target {
     const struct tsm_database *from;
     struct tsm_str database, rp, new_rp; /* rp empty: all of them, with their names */
+    bool all_shards;                     /* The backup is not that of one group of several. */
 };
 
 static void add_policy(struct tsm_buf *out, const struct tsm_rp *rp)
@@ -54,6 +56,27 @@ static int change(const struct tsm_backup_options *opt, struct tsm_buf *text,
         .text = tsm_buf_view(text), .now = tsm_now(), .restored = made && made->duration};
     int rc = b->change(b->ctx, &c, err);
     tsm_buf_reset(text);
+    return rc;
+}
+
+/* The protocol has no last step, so the query comes before the points. Restored shards stay for a
+ * week, and are swept again before they go. influxd's backups lack `expired`. */
+static int resume_downsampling(const struct tsm_backup_options *opt, const struct target *t,
+                               const struct tsm_rp *rp, struct tsm_err *err)
+{
+    const struct tsm_backend *b = opt->service->backend;
+    struct tsm_downsampled d;
+    struct tsm_buf text = {0};
+    if (!tsm_downsampled_find(t->from, rp, &d) || d.source != rp || !d.target)
+        return TSM_OK;
+    tsm_downsampling_print(&text, t->database, rp->name, d.target->name, d.interval);
+    struct tsm_change c = {.text = tsm_buf_view(&text), .now = tsm_now()};
+    int rc = b->change(b->ctx, &c, err);
+    c.start = TSM_TIME_MIN;
+    c.expired = tsm_downsampled_border(&d, t->all_shards);
+    c.expired = c.expired > 0 ? c.expired : 0;
+    rc = rc == TSM_OK ? b->change(b->ctx, &c, err) : rc;
+    tsm_buf_release(&text);
     return rc;
 }
 
@@ -83,6 +106,8 @@ static int create(const struct tsm_backup_options *opt, const struct target *t, 
             tsm_buf_puts(&text, " DEFAULT");
         rc = change(opt, &text, &t->from->rps[i], err);
     }
+    for (size_t i = 0; i < t->from->nrps && rc == TSM_OK && !t->rp.n; i++)
+        rc = resume_downsampling(opt, t, &t->from->rps[i], err);
     tsm_buf_release(&text);
     return rc;
 }
@@ -128,6 +153,7 @@ static int choose(const struct tsm_meta *backup, const struct tsm_restore_names 
             .database = name.n && new_name.n ? new_name : db->name,
             .rp = tsm_str_of(name.n ? names->rp : ""),
             .new_rp = tsm_str_of(name.n && *names->rp ? names->new_rp : ""),
+            .all_shards = backup->map.ngroups <= 1,
         };
     }
     return *n ? TSM_OK : tsm_err_set(err, TSM_ENOTFOUND, "the backup has no database %s", name.p);

@@ -11,6 +11,7 @@
 #include "proxy/asking.h"
 #include "proxy/mirror/mirrors.h"
 #include "proxy/delivery.h"
+#include "query/context/downsampled.h"
 #include "base/banned.h"
 
 struct copier {
@@ -18,7 +19,9 @@ struct copier {
     struct tsm_asking from, to;
     struct tsm_meta source, present;
     struct tsm_str database, rp;
-    struct tsm_buf text; /* a query */
+    struct tsm_listing queries; /* the source's continuous ones */
+    struct tsm_buf durations;   /* the statements that let raw points expire again */
+    struct tsm_buf text;        /* a query */
     struct tsm_delivery delivery;
     struct tsm_response response; /* to the last change */
 };
@@ -315,10 +318,10 @@ static struct tsm_str owner_of(const struct tsm_meta *m, const struct tsm_listed
  * database or policy cannot be made, and does nothing on the source. */
 static int copy_continuous(struct copier *k, struct tsm_err *err)
 {
-    struct tsm_listing l = {0};
-    int rc = tsm_asking_list(&k->from, TSM_STR("SHOW CONTINUOUS QUERIES"), &l, err);
+    const struct tsm_listing l = k->queries;
+    int rc = TSM_OK;
     struct tsm_meta owners = {0}; /* influxd has none */
-    if (rc == TSM_OK && l.n && k->from.rows && k->source.nusers) {
+    if (l.n && k->from.rows && k->source.nusers) {
         rc = tsm_catalog_ask(k->c->from, &owners, err);
         if (rc != TSM_OK)
             tsm_err_wrap(err, rc, "the owners of the continuous queries cannot be read");
@@ -336,7 +339,27 @@ static int copy_continuous(struct copier *k, struct tsm_err *err)
     }
     k->to.owner = TSM_STR("");
     tsm_meta_release(&owners);
-    tsm_listing_release(&l);
+    return rc;
+}
+
+/* A downsampled policy keeps everything until its query exists. Otherwise the raw points of its
+ * oldest shard would be rejected, or expire before they are summarized. */
+static int hold_raw_points(struct copier *k, struct tsm_err *err)
+{
+    int rc = tsm_asking_list(&k->from, TSM_STR("SHOW CONTINUOUS QUERIES"), &k->queries, err);
+    for (size_t i = 0; i < k->queries.n && rc == TSM_OK; i++) {
+        const struct tsm_listed *row = &k->queries.rows[i];
+        const struct tsm_continuous q = {.name = tsm_listed_cell(row, "name"),
+                                         .query = tsm_listed_cell(row, "query")};
+        const struct tsm_database *db = tsm_meta_database(&k->source, row->series);
+        struct tsm_downsampled d;
+        if (!db || (rc = tsm_meta_create_continuous(&k->source, db->name, &q, err)) != TSM_OK ||
+            !tsm_downsampled_find(db, tsm_meta_rp(db, q.name), &d) || !d.source->duration)
+            continue;
+        put_policy(&k->durations, "ALTER", db->name, d.source->name);
+        put_duration(&k->durations, "DURATION", d.source->duration);
+        tsm_meta_rp(db, d.source->name)->duration = 0;
+    }
     return rc;
 }
 
@@ -355,6 +378,8 @@ int tsm_copy_run(struct tsm_copy *c, struct tsm_err *err)
         rc = tsm_copy_catalog(c->from, &k.source, &c->remarks, err);
     if (rc == TSM_OK)
         rc = tsm_copy_catalog(c->to, &k.present, &c->remarks, err);
+    if (rc == TSM_OK)
+        rc = hold_raw_points(&k, err);
     for (size_t i = 0; i < k.source.ndatabases && rc == TSM_OK; i++)
         if (!is_own(&k.source.databases[i]))
             rc = make_database(&k, &k.source.databases[i], true, err);
@@ -365,6 +390,12 @@ int tsm_copy_run(struct tsm_copy *c, struct tsm_err *err)
         rc = copy_user(&k, &k.source.users[i], err);
     if (rc == TSM_OK)
         rc = copy_continuous(&k, err);
+    if (rc == TSM_OK) {
+        tsm_buf_str(&k.text, tsm_buf_view(&k.durations));
+        rc = change(&k, err);
+    }
+    tsm_listing_release(&k.queries);
+    tsm_buf_release(&k.durations);
     tsm_meta_release(&k.source);
     tsm_meta_release(&k.present);
     tsm_buf_release(&k.text);
