@@ -7,6 +7,7 @@
 #include "base/time.h"
 #include "query/change/delete_check.h"
 #include "query/change/row_search.h"
+#include "query/context/downsampled.h"
 #include "store/disk/folder_names.h"
 #include "base/banned.h"
 
@@ -40,11 +41,15 @@ static int check_machine(struct tsm_data_node *n, const struct tsm_change *c, st
     bool parsed = c->text.n && tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements;
     const struct tsm_statement *st = ast.statements;
     int rc = parsed && !c->portion.n ? tsm_delete_check_now(st, tsm_node_time(n), err) : TSM_OK;
-    if (parsed && (st->kind == TSM_STATEMENT_CREATE_DATABASE ||
+    const bool downsamples = parsed && st->kind == TSM_STATEMENT_ALTER_RETENTION_POLICY &&
+                             st->u.ddl.has_downsample;
+    if (parsed && (downsamples || st->kind == TSM_STATEMENT_CREATE_DATABASE ||
                    st->kind == TSM_STATEMENT_CREATE_RETENTION_POLICY))
         rc = tsm_engine_meta(n->engine, &m, err);
     if (rc == TSM_OK && m)
-        rc = tsm_folder_admit(n->fs, n->dir, m, st->u.ddl.database, st->u.ddl.name, err);
+        rc = tsm_folder_admit(
+            n->fs, n->dir, m, st->u.ddl.database,
+            downsamples ? tsm_downsampling_name(&ast.arena, &st->u.ddl) : st->u.ddl.name, err);
     tsm_meta_unref(m);
     tsm_ast_release(&ast);
     return rc;

@@ -65,7 +65,9 @@ void tsm_forecast_print(struct tsm_buf *out, const struct tsm_forecast *f)
 {
     char time[TSM_TIME_TEXT_MAX];
     if (f->due || f->later)
-        tsm_buf_puts(out, "the retention is shorter now: ");
+        tsm_buf_puts(out, f->st->u.ddl.has_downsample
+                              ? "raw points now expire once they are summarized: "
+                              : "the retention is shorter now: ");
     if (f->due)
         tsm_buf_printf(out,
                        "%zu shard%s with the points before %.*s will expire at the next retention "
