@@ -251,7 +251,7 @@ static void owners(void **state)
     struct tsm_meta m = {0}, n;
     struct tsm_buf out = {0};
     struct tsm_err err;
-    struct tsm_continuous c = {TSM_STR("c"), TSM_STR("CREATE …"), TSM_STR("ann"), {0}};
+    struct tsm_continuous c = {TSM_STR("c"), TSM_STR("CREATE …"), .owner = TSM_STR("ann")};
     assert_int_equal(tsm_meta_create_database(&m, TSM_STR("db"), NULL, NULL), TSM_OK);
     for (int i = 0; i < 3; i++) {
         static const char *const users[] = {"ann", "", "bob"}, *const owners[] = {"ann", "", ""};
