@@ -4,6 +4,7 @@ import contextlib
 import json
 import time
 from collections import defaultdict
+from pathlib import Path
 
 from backups import FolderBackup
 from checks import check_groups, check_site
@@ -133,6 +134,7 @@ class Meter:
         """For operations that compare exports. No sweep may have anything left to write."""
         site = self.w.site
         if self.w.scene.site == "directory":
+            Path(site.dir, "continuous_runs").unlink(missing_ok=True)  # That makes a sweep due.
             site.run("tsm-query", "-d", site.dir, "--run-continuous-queries")
         counts = "SELECT count(v) FROM meter; SELECT sum(count_v) FROM autogen_1h.meter"
 
