@@ -76,7 +76,7 @@ static int ignore_rows(struct tsm_sink *sink, const struct tsm_rows *rows, struc
 }
 
 /* A plain SELECT reads each name in one type, and passes over the points of other types. One with
- * INTO takes such measurements one by one, and fails for a name whose type differs between shards. */
+ * INTO takes such measurements one by one, and fails if a type differs between shards. */
 static int read_ends(struct probing *p, const struct tsm_source *source, int64_t from, int64_t to)
 {
     struct tsm_query_options query = tsm_continuous_query(p->opt, p->q, p->probe->to, false);

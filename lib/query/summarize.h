@@ -1,7 +1,7 @@
 /*
  * query/summarize.h: turns raw rows into the points of a downsampled policy's target, which have
- * a summary of each field for each series and interval (query/context/downsampled.h). The parts of a
- * summary follow each other, in their order.
+ * a summary of each field for each series and interval (query/context/downsampled.h). The parts of
+ * a summary follow each other, in their order.
  */
 #ifndef TSM_QUERY_SUMMARIZE_H
 #define TSM_QUERY_SUMMARIZE_H

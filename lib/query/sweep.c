@@ -321,8 +321,8 @@ static int note_expired(void *search, const struct tsm_source *source)
     return TSM_OK;
 }
 
-/* Moves k->time behind the source's last shard that has evicted files. A shard that cannot be opened
- * here fails its slice. */
+/* Moves k->time behind the source's last shard that has evicted files. A shard that cannot be
+ * opened here fails its slice. */
 static int skip_evicted(void *search, const struct tsm_source *source)
 {
     struct source_search *k = search;
@@ -428,7 +428,7 @@ static void tell_result(const struct round *r)
         tell(r, (struct tsm_continuous_report){TSM_CONTINUOUS_FAILED, .error = text.msg});
 }
 
-/* A query whose source never expires has no regular sweeps, so it follows each one of its source. */
+/* A query whose source never expires has no regular sweeps, so it follows those of its source. */
 static void ask_readers(const struct round *r)
 {
     const struct tsm_sweep *s = r->s;

@@ -155,7 +155,7 @@ static void note_refusal(void *slice, uint32_t line, struct tsm_str text, const 
         tsm_err_set(&s->refusal, TSM_EQUERY, "partial write: %s", cause);
 }
 
-/* `expired` rises before a shard goes. So if it has not risen, the slice has read all its points. */
+/* `expired` rises before a shard goes. If it has not risen, the slice has read all its points. */
 static int check_unexpired(const struct slice *s, struct tsm_err *err)
 {
     const struct tsm_backend *backend = s->opt->query->backend;
@@ -295,7 +295,7 @@ static void take_stored(struct slice *s, const struct tsm_point *p, const struct
 
 /* ---- comparing ------------------------------------------------------------------------------- */
 
-/* The last digits of influxd's sums are not worth a warning, nor is the lack of an expired reading. */
+/* The last digits of influxd's sums deserve no warning, nor does the lack of an expired reading. */
 static void note_kept(struct slice *s, int64_t time, uint64_t stored, uint64_t computed)
 {
     enum { DIGITS = 1 << 12 };

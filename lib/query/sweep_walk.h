@@ -1,5 +1,5 @@
 /*
- * query/sweep_walk.h: a walk through a time range of a swept query, in slices (query/sweep_slice.h).
+ * query/sweep_walk.h: a walk through times of a swept query, in slices (query/sweep_slice.h).
  *
  * It takes one span of time after the other. No shard ends within a span, as a field has one type
  * only within a shard. Times without raw points are skipped.

@@ -115,7 +115,8 @@ def measure_first(results, raw, days):
     wanted = rows(query(raw, "SELECT count(v0), min(v0), max(v0) FROM m GROUP BY id"))
     stored = "SELECT sum(count_v0), min(min_v0), max(max_v0) FROM autogen_1h.m GROUP BY id"
     check(swept, stored, wanted)
-    results.row("DOWNSAMPLE 1h", [f"{cost.wall:.2f}", f"{cost.cpu:.2f}", f"{cost.memory / 1e6:.0f}"])
+    cells = [f"{cost.wall:.2f}", f"{cost.cpu:.2f}", f"{cost.memory / 1e6:.0f}"]
+    results.row("DOWNSAMPLE 1h", cells)
     results.goal("the first sweep takes under 3 s", f"{cost.wall:.2f} s", cost.wall < 3)
     results.table("Bytes of a series for an hour", ["", "30 raw points", "their summary"])
     for name, options in ("TSM files", ()), ("dense files", ("--dense=all",)):

@@ -180,8 +180,8 @@ class Life:
     def overwrite(self):
         series, start = self.rng.choice(SERIES), self.some_time()
         times = sorted(t for t in self.history.times(series) if t >= start)[:4]
-        readings = [(t, model.reading(self.rng, series, t + self.rng.randrange(DAY))) for t in times]
-        self.write([(series, t, dict(self.rng.sample(list(r.items()), 2))) for t, r in readings])
+        others = [(t, model.reading(self.rng, series, t + self.rng.randrange(DAY))) for t in times]
+        self.write([(series, t, dict(self.rng.sample(list(r.items()), 2))) for t, r in others])
 
     def delete(self, start=None, end=None):
         """With a policy, the statement leaves the targets of hand-written queries alone."""

@@ -19,7 +19,7 @@ DB = "home"
 
 
 def simulate_machine():
-    """All programs that start from now on get the clock of set_clock(), and a disk that can fill."""
+    """Programs that start from now on get the clock of set_clock(), and a disk that can fill."""
     source = Path(__file__).resolve().parents[1] / "tools/clock.c"
     subprocess.run(["cc", "-shared", "-fPIC", "-o", "clock.so", source], check=True)
     os.environ["LD_PRELOAD"] = f"{os.getcwd()}/clock.so {BUILD}/torture/bad_disk.so"

@@ -38,7 +38,8 @@ RAW_ONLY = (
 def draw_points(rng):
     """Yields series, fields and time. Only host a has all fields on all days. Some share times."""
     for name, host in (("m", "a"), ("m", "b"), ("m", "c"), ("m", "d"), ("n", "a"), ("n", "b")):
-        series = f"{name},host={host}" + {"a": ",zone=x", "b": ",zone=x", "c": ",zone=y"}.get(host, "")
+        zone = {"a": ",zone=x", "b": ",zone=x", "c": ",zone=y"}.get(host, "")
+        series = f"{name},host={host}{zone}"
         days = [day for day in range(BEGIN, END, DAY) if host == "a" or rng.random() < 0.5]
         count, unit = rng.choice((2, 15, 60)), rng.choice((1, SECOND, 10 * MINUTE))
         counter = 0
@@ -146,7 +147,8 @@ class Round:
 
     def aligned_query(self):
         rng = self.rng
-        times, group, tags = self.some_range(self.interval), self.some_time_group(), rng.choice(TAGS)
+        times, group = self.some_range(self.interval), self.some_time_group()
+        tags = rng.choice(TAGS)
         kind = rng.choice(("total", "total", "panel", "panel", "computed", "subquery", "join"))
         source = rng.choice(("m", "m", "n", "m, n", "/./", "autogen.m"))
         columns = ", ".join(self.some_call() for _ in range(rng.choice((1, 1, 2, 4))))
@@ -174,11 +176,12 @@ class Round:
         return f"SELECT {columns} FROM {source}{clauses} fill({fill}){order}{limit}{zone}"
 
     def unaligned_query(self):
-        """The second column keeps a selector from showing its time, which is not that of `moved`."""
+        """With a second column, a selector shows no time, which would differ in `moved`."""
         group = self.rng.choice(("", "time(7m)", "time(50m)", "time(1d, 10m)"))
         clauses = self.clauses(self.some_range(MINUTE), group, self.rng.choice(TAGS))
         first, second = self.some_call(), self.some_call()
-        return f"SELECT {first}, {second if second != first else 'sum(i)'} FROM m{clauses} fill(none)"
+        second = second if second != first else "count(*)"
+        return f"SELECT {first}, {second} FROM m{clauses} fill(none)"
 
     # ---- the checks ----
 
@@ -218,7 +221,8 @@ class Round:
         query = f"SELECT {select}" + self.rng.choice(("", f" AND time >= {self.border - 1}"))
         said = self.run("tsm-query", "-b", "thin", query, status=1).stderr
         date = re.search(r"\d{4}-\d\d-\d\d(T[\d:]+Z)?", said)
-        assert date and date[0][:10] == time.strftime("%F", time.gmtime(self.border // SECOND)), said
+        wanted = time.strftime("%F", time.gmtime(self.border // SECOND))
+        assert date and date[0][:10] == wanted, said
         self.compare([f"SELECT {select} AND time >= '{date[0]}'"], "whole")
 
     def check(self, count):
