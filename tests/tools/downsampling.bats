@@ -161,6 +161,12 @@ END
     has "SELECT sum(v), median(v) FROM m WHERE $TWO_DAYS GROUP BY time(1d)" '24=9'
 }
 
+@test "fill(carry) finds an old value beside increase()" {
+    sample
+    has "SELECT increase(v), min(v) FROM m WHERE time >= $(t 5) AND time < $(t 6)
+        GROUP BY time(1h) fill(carry)" '5=3'
+}
+
 @test "a subquery that only passes points on does not hide the gap" {
     sample
     run q 'SELECT sum(v) FROM (SELECT v FROM m)'

@@ -317,6 +317,8 @@ int tsm_look_back_carry(struct tsm_run *r, tsm_select_fn *select, int64_t *from,
         !tsm_strategy_allows(r, TSM_USE_SHARD_PRUNING) ||
         tsm_strategy_allows(r, TSM_USE_SUBQUERY_FLATTENING))
         return TSM_OK;
+    if (r->inner[0]->plan->border) /* A summary begins before the time of its last value. */
+        return TSM_OK;
     struct search k = {.sink = {.series_begin = on_series, .rows = on_any_rows},
                        .groups.ndims = r->plan->ndimensions,
                        .first = start};
