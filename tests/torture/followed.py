@@ -190,7 +190,7 @@ class Round:
         answers = zip(queries, self.ask("thin", *queries), self.ask(other, *queries), strict=True)
         with_rows = 0
         for query, got, wanted in answers:
-            if re.match(r"SELECT (min|max)\([^,]*\) FROM (?!.*time\()", query):
+            if re.match(r"SELECT ((min|max)\([^,]*\))(, \1)* FROM (?!.*time\()", query):
                 for row in (row for series in wanted for row in series["values"]):
                     row[0] -= row[0] % self.interval * (row[0] < self.border)
             tolerance = 1e-9 * ("increase" in query)
