@@ -65,7 +65,7 @@ int tsm_edit_command_parse(struct tsm_edit_command *c, const struct tsm_edit_arg
  * Returns TSM_EUSAGE for a name that cannot be used. */
 int tsm_edit_command_bind(struct tsm_edit_command *c, const struct tsm_name_set *keys,
                           struct tsm_err *err);
-/* Aims c at a part of its field's summaries: 1 + enum tsm_summary_part, or 0 for the field itself. */
+/* Aims c at a part of its field's summaries: 1 + enum tsm_summary_part, or 0 for the field. */
 void tsm_edit_command_enter(struct tsm_edit_command *c, uint64_t part);
 void tsm_edit_command_release(struct tsm_edit_command *c);
 

@@ -1,4 +1,4 @@
-/* edit/stale.c: deletes the results that stem from edited points, for a sweep to fill them again. */
+/* edit/stale.c: deletes the results of edited points, for a sweep to fill them again. */
 #include "base/alloc.h"
 #include "edit/impl.h"
 #include "format/line_fit.h"
@@ -10,6 +10,7 @@ enum { TRIES = 20 };
 struct touched {
     struct tsm_str rp, measurement;
     struct tsm_name_set fields;
+    bool held; /* Each value counts until the present. */
     struct row {
         struct tsm_series names;
         const struct tsm_edit_cell *cells; /* for their times */
@@ -32,8 +33,8 @@ static void release(struct touched *t)
 /* The fields of a series mostly have the same times. */
 static void add_row(struct touched *t, struct row r)
 {
-    const struct row *last = t->n ? &t->rows[t->n - 1] : NULL;
-    bool same = last && last->names.tags == r.names.tags && last->n == r.n;
+    const struct row *last = t->n ? &t->rows[t->n - 1] : &r;
+    bool same = t->n && last->names.tags == r.names.tags && last->n == r.n;
     for (size_t i = 0; same && i < r.n; i++)
         same = last->cells[i].time == r.cells[i].time;
     if (same || !r.n)
@@ -54,7 +55,7 @@ static bool groups_by(const struct tsm_select *s, struct tsm_str tag)
     return false;
 }
 
-/* Adds the intervals from `from` on that have a value of r. A held value reaches the present. */
+/* Adds the intervals from `from` on that have a value of r. */
 static void add_results(struct touched *out, const struct tsm_continuous_item *q,
                         const struct row *r, int64_t from, int64_t now)
 {
@@ -76,10 +77,8 @@ static void add_results(struct touched *out, const struct tsm_continuous_item *q
         TSM_GROW(out->spans, out->nspans + 1, out->capspans);
         if (!joins)
             out->spans[out->nspans++] = (struct tsm_series_span){series, start.time, 0};
-        do {
-            tsm_buf_add(&starts, &start, sizeof start);
-            start.time = from = tsm_schedule_next(&q->schedule, start.time);
-        } while (q->looks_back && from <= now);
+        tsm_buf_add(&starts, &start, sizeof start);
+        from = tsm_schedule_next(&q->schedule, out->held && t < now ? now : start.time);
         out->spans[out->nspans - 1].last = from - 1;
     }
     void *cells = tsm_arena_alloc(&out->arena, starts.len + 1);
@@ -150,6 +149,7 @@ static int remove_results(struct tsm_editor *e, const struct touched *t, struct 
             continue;
         const struct tsm_str name = q->select->target->name;
         struct touched out = {.rp = q->target->name, .measurement = name.n ? name : t->measurement};
+        out.held = t->held || q->looks_back;
         for (size_t k = 0; k < t->n; k++)
             add_results(&out, q, &t->rows[k], from, e->opt->now());
         for (size_t k = 0; k < out.nspans; k++)

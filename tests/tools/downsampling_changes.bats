@@ -70,10 +70,14 @@ deletes() {
     has "SELECT max(max_v) FROM m WHERE $HOURLY" ''
     q 'DROP FIELD v FROM autogen.m'
     [ -z "$(q 'SELECT * FROM autogen_1h.m')" ]
+    q "DROP SERIES WHERE site = 's'; DROP MEASUREMENT m"
+    [ -z "$(q 'SHOW MEASUREMENTS')" ]
 }
 
 @test "a delete takes the summaries that it touches, or is refused" {
     sample
+    run -0 q -n "DELETE FROM autogen.m WHERE time < $(t 24)"
+    [[ $output == *,1,3 ]] # values of max_v and v
     deletes sweep 52
 }
 
@@ -222,6 +226,19 @@ own_queries() {
     tsm-edit undo spike
     has 'SELECT v FROM hourly.m' '1=5 30=1 31=85'
     has 'SELECT sum FROM total.sums' '0=5 30=86'
+}
+
+@test "a held value goes with its renamed series" {
+    simulate_clock 33:10
+    q 'CREATE DATABASE x WITH DURATION 7d SHARD DURATION 1d NAME autogen;
+        CREATE RETENTION POLICY hourly ON x DURATION INF REPLICATION 1;
+        CREATE CONTINUOUS QUERY c ON x BEGIN SELECT time_weighted_mean(v) AS v
+        INTO hourly.:MEASUREMENT FROM autogen./.*/ GROUP BY time(1h), * END'
+    points 'm,h=a v=4' 30
+    sweep 33:10
+    tsm-edit set-tag m h=b
+    has "SELECT v FROM hourly.m WHERE h = 'a'" ''
+    has "SELECT v FROM hourly.m WHERE h = 'b'" '30=4 31=4 32=4'
 }
 
 @test "results keep their values where their query will not follow a rename" {

@@ -306,7 +306,8 @@ static void progress(void *ctx, const char *work, uint64_t values, uint64_t tota
 static int run(bool undo, int stop_at, struct tsm_err *err)
 {
     const struct tsm_edit_store store = {w.real.ctx,   ask,  watch,         write_lines,
-                                         remove_spans, NULL, w.real.shards, w.real.prepare};
+                                         remove_spans, NULL, w.real.shards, w.real.prepare,
+                                         NULL};
     const struct tsm_edit_options opt = {
         &tsm_fs_posix, w.file,         "here",         .shared = true,      .memory = w.memory,
         .jobs = 1,     .now = tsm_now, .notify = tell, .progress = progress};
@@ -497,7 +498,7 @@ static void an_edit_in_place_gives_way_to_a_writer(void **state)
 {
     struct tsm_err err;
     (void)state;
-    assert_int_equal(race(SET_FIELD, 0, 4, &err), TSM_EBUSY);
+    assert_int_equal(race(SET_FIELD, 0, 5, &err), TSM_EBUSY);
     assert_non_null(strstr(err.msg, "--where \"time < '"));
     assert_int_equal(race(CONVERT, SLOTS, -4, &err), TSM_EQUERY); /* after the last removal */
     assert_non_null(strstr(err.msg, "was taken back"));
