@@ -49,43 +49,54 @@ static void begin_series(struct tsm_summary_reader *reader, const struct tsm_ser
     k->current = &k->counters[i];
 }
 
-static int take_first_raw(struct tsm_summary_reader *reader, int64_t t, const union tsm_num *parts,
+static struct tsm_meter_point reading_of(const struct tsm_summaries *s, enum tsm_summary_part part,
+                                         size_t i)
+{
+    return (struct tsm_meter_point){s->t[i], tsm_summaries_at(s, part, i)};
+}
+
+static int take_first_raw(struct tsm_summary_reader *reader, const struct tsm_summaries *s,
                           struct tsm_err *err)
 {
     struct counting *k = (struct counting *)reader;
     (void)err;
     if (!k->current->raw)
-        k->current->first_raw = (struct tsm_meter_point){t, parts[TSM_SUMMARY_FIRST]};
+        k->current->first_raw = reading_of(s, TSM_SUMMARY_FIRST, 0);
     k->current->raw = true;
-    k->begins |= t >= k->out.r->c->tmin;
+    k->begins |= s->t[s->n - 1] >= k->out.r->c->tmin;
     return TSM_OK;
 }
 
-static int take_earlier(struct tsm_summary_reader *reader, int64_t t, const union tsm_num *parts,
+/* These summaries descend in time. */
+static int take_earlier(struct tsm_summary_reader *reader, const struct tsm_summaries *s,
                         struct tsm_err *err)
 {
     struct counter *c = ((struct counting *)reader)->current;
     (void)err;
-    if (!c->stored || t > c->last.t)
-        c->first = c->last = (struct tsm_meter_point){t, parts[TSM_SUMMARY_LAST]};
+    if (!c->stored || s->t[0] > c->last.t)
+        c->first = c->last = reading_of(s, TSM_SUMMARY_LAST, 0);
     c->stored = true;
     return TSM_OK;
 }
 
-static int take_summary(struct tsm_summary_reader *reader, int64_t t, const union tsm_num *parts,
-                        struct tsm_err *err)
+static int take_summaries(struct tsm_summary_reader *reader, const struct tsm_summaries *s,
+                          struct tsm_err *err)
 {
     struct counting *k = (struct counting *)reader;
     struct counter *c = k->current;
-    const struct tsm_meter_point first = {t, parts[TSM_SUMMARY_FIRST]};
-    const union tsm_num ends[] = {first.v, parts[TSM_SUMMARY_LAST]};
-    int code = c->stored ? tsm_meter_add_pair(&k->worker, &c->track, c->last, first, err) : TSM_OK;
-    c->first = c->stored ? c->first : first;
-    c->last = (struct tsm_meter_point){t, ends[1]};
-    c->stored = true;
-    return code ? code
-                : tsm_meter_add_summary(&k->worker, &c->track, t, ends, parts[TSM_SUMMARY_RESETS].f,
-                                        err);
+    int code = TSM_OK;
+    for (size_t i = 0; i < s->n && !code; i++) {
+        const struct tsm_meter_point first = reading_of(s, TSM_SUMMARY_FIRST, i);
+        code = c->stored ? tsm_meter_add_pair(&k->worker, &c->track, c->last, first, err) : TSM_OK;
+        c->first = c->stored ? c->first : first;
+        c->last = reading_of(s, TSM_SUMMARY_LAST, i);
+        c->stored = true;
+        const union tsm_num ends[] = {first.v, c->last.v};
+        code = code ? code
+                    : tsm_meter_add_summary(&k->worker, &c->track, first.t, ends,
+                                            s->parts[TSM_SUMMARY_RESETS].v.f[i], err);
+    }
+    return code;
 }
 
 static int read_counters(struct counting *k, struct tsm_err *err)
@@ -109,7 +120,7 @@ static int read_counters(struct counting *k, struct tsm_err *err)
     x->tmin = c->tmin;
     x->tmax = c->tmax;
     x->wanted = TSM_WANTS_ALL;
-    x->take = take_summary;
+    x->take = take_summaries;
     return code ? code : tsm_summaries_read(x, err);
 }
 

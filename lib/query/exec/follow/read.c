@@ -42,25 +42,36 @@ static int begin_series(struct tsm_sink *s, const struct tsm_series_head *head, 
     return TSM_OK;
 }
 
+/* Returns the first row from `from` on that lacks a part or has the count 0; or rows->n. */
+static size_t find_broken(const struct reading *x, const struct tsm_rows *rows, size_t from)
+{
+    size_t end = rows->n;
+    for (size_t i = 0; i < x->nparts; i++) {
+        const struct tsm_cells *c = &rows->columns[i + 1];
+        size_t row = from;
+        if (c->type != TSM_NONE && !c->nulls && x->parts[i] != TSM_SUMMARY_COUNT)
+            continue;
+        while (row < end && c->type != TSM_NONE && !(c->nulls && c->nulls[row]) &&
+               (x->parts[i] != TSM_SUMMARY_COUNT || c->v.i[row] > 0))
+            row++;
+        end = row;
+    }
+    return end;
+}
+
 static int take_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
     struct reading *x = (struct reading *)s;
-    union tsm_num parts[TSM_SUMMARY_FIELDS] = {[TSM_SUMMARY_COUNT].i = 1};
     int code = TSM_OK;
-    for (size_t row = 0; row < rows->n && !code; row++) {
-        bool whole = true;
-        for (size_t i = 0; i < x->nparts && whole; i++) {
-            const struct tsm_cells *c = &rows->columns[i + 1];
-            whole = c->type != TSM_NONE && !(c->nulls && c->nulls[row]);
-            if (whole && c->type == TSM_STRING)
-                parts[x->parts[i]].s = &c->v.s[row];
-            else if (whole)
-                parts[x->parts[i]].u = c->type == TSM_BOOLEAN ? c->v.b[row] : c->v.u[row];
-        }
-        if (whole && parts[TSM_SUMMARY_COUNT].i > 0)
-            code = x->k->take(x->k, rows->columns->v.i[row], parts, err);
-        else
-            x->skipped = true;
+    for (size_t from = 0, end; from < rows->n && !code; from = end + 1) {
+        end = find_broken(x, rows, from);
+        x->skipped |= end < rows->n;
+        if (end == from)
+            continue;
+        struct tsm_summaries whole = {end - from, rows->columns->v.i + from, .parts = {{0}}};
+        for (size_t i = 0; i < x->nparts; i++)
+            whole.parts[x->parts[i]] = tsm_cells_from(rows->columns[i + 1], from);
+        code = x->k->take(x->k, &whole, err);
     }
     return code;
 }
@@ -114,9 +125,14 @@ static int read_unit(struct reading *x, const struct tsm_unit *u, bool limited, 
 int tsm_summaries_read(struct tsm_summary_reader *k, struct tsm_err *err)
 {
     struct reading x = {{.series_begin = begin_series, .rows = take_rows}, .k = k};
-    const unsigned parts = k->parts ? k->parts | TSM_SUMMARY_BIT(COUNT) : TSM_SUMMARY_BIT(FIRST);
+    unsigned parts = k->parts ? k->parts | TSM_SUMMARY_BIT(COUNT) : TSM_SUMMARY_BIT(FIRST);
     const struct tsm_unit *done = NULL, *end = k->from->units + k->from->n;
     int code = TSM_OK;
+    for (const struct tsm_unit *u = k->from->units; u < end; u++) {
+        const struct tsm_unit_field *f = tsm_unit_field_find(u, k->field.name);
+        if (parts == TSM_SUMMARY_BIT(COUNT) && f && f->type != k->field.type)
+            parts |= TSM_SUMMARY_BIT(LAST); /* It shows which summaries have the wanted type. */
+    }
     for (enum tsm_summary_part part = 0; part < TSM_SUMMARY_FIELDS; part++)
         if (parts >> part & 1)
             x.parts[x.nparts++] = part;

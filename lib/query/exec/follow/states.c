@@ -33,8 +33,8 @@ struct joining {
 static unsigned parts_for(enum tsm_function fn)
 {
     switch (fn) {
-    case TSM_FN_COUNT: /* The last value shows that the field had the wanted type. */
-        return TSM_SUMMARY_BIT(LAST);
+    case TSM_FN_COUNT:
+        return TSM_SUMMARY_BIT(COUNT);
     case TSM_FN_SUM:
     case TSM_FN_MEAN:
         return TSM_SUMMARY_BIT(SUM) | TSM_SUMMARY_BIT(REST);
@@ -70,31 +70,55 @@ static uint64_t wrapped(double v)
     return fabs(v) < 0x1p126 ? (uint64_t)(__int128)v : 0;
 }
 
-static struct tsm_partial partial_of(struct joining *j, int64_t t, const union tsm_num *parts)
+static int64_t total_count(const struct tsm_summaries *s, size_t from, size_t to)
 {
-    const double sum[] = {parts[TSM_SUMMARY_SUM].f, parts[TSM_SUMMARY_REST].f};
+    uint64_t total = 0;
+    for (size_t i = from; i < to; i++)
+        total += s->parts[TSM_SUMMARY_COUNT].v.u[i];
+    return (int64_t)total;
+}
+
+/* The least or the largest of the summaries [from, to), with the time of its interval. */
+static struct tsm_partial extreme_of(struct joining *j, enum tsm_function fn,
+                                     const struct tsm_summaries *s, size_t from, size_t to)
+{
+    const struct tsm_cells *c = &s->parts[fn == TSM_FN_MIN ? TSM_SUMMARY_MIN : TSM_SUMMARY_MAX];
+    struct tsm_partial p = {0};
+    tsm_accumulator_of(fn)->add[c->type](&p, s->t + from, tsm_cells_from(*c, from).v.p, to - from,
+                                         true, &j->text);
+    return p;
+}
+
+/* The state of the call over the summaries [from, to), which ascend in time. */
+static struct tsm_partial partial_of(struct joining *j, const struct tsm_summaries *s, size_t from,
+                                     size_t to)
+{
+    const double *sums = s->parts[TSM_SUMMARY_SUM].v.f, *rests = s->parts[TSM_SUMMARY_REST].v.f;
     struct tsm_partial p = {0};
     switch (tsm_fold_kind(j->call->fn, j->call->type)) {
     case TSM_ACC_COUNT:
-        return (struct tsm_partial){.v = parts[TSM_SUMMARY_COUNT]};
+        return (struct tsm_partial){.v.i = total_count(s, from, to)};
     case TSM_ACC_SUM:
-        return (struct tsm_partial){.v.u = wrapped(sum[0]) + wrapped(sum[1])};
+        for (size_t i = from; i < to; i++)
+            p.v.u += wrapped(sums[i]) + wrapped(rests[i]);
+        return p;
     case TSM_ACC_MIN:
-        return (struct tsm_partial){.v = parts[TSM_SUMMARY_MIN], .x.t = t};
     case TSM_ACC_MAX:
-        return (struct tsm_partial){.v = parts[TSM_SUMMARY_MAX], .x.t = t};
+        return extreme_of(j, j->call->fn, s, from, to);
     case TSM_ACC_RANGE:
-        return (struct tsm_partial){.v = parts[TSM_SUMMARY_MIN], .x.hi = parts[TSM_SUMMARY_MAX]};
+        return (struct tsm_partial){.v = extreme_of(j, TSM_FN_MIN, s, from, to).v,
+                                    .x.hi = extreme_of(j, TSM_FN_MAX, s, from, to).v};
     case TSM_ACC_FIRST:
-        return (struct tsm_partial){.v = parts[TSM_SUMMARY_FIRST],
-                                    .x.t = parts[TSM_SUMMARY_FIRST_TIME].i};
+        return (struct tsm_partial){.v = tsm_summaries_at(s, TSM_SUMMARY_FIRST, from),
+                                    .x.t = tsm_summaries_at(s, TSM_SUMMARY_FIRST_TIME, from).i};
     case TSM_ACC_LAST:
-        return (struct tsm_partial){.v = parts[TSM_SUMMARY_LAST],
-                                    .x.t = parts[TSM_SUMMARY_LAST_TIME].i};
+        return (struct tsm_partial){.v = tsm_summaries_at(s, TSM_SUMMARY_LAST, to - 1),
+                                    .x.t = tsm_summaries_at(s, TSM_SUMMARY_LAST_TIME, to - 1).i};
     default:
         p.sum = (struct tsm_exact){0};
-        p.n = parts[TSM_SUMMARY_COUNT].u;
-        tsm_exact_add(&p.sum, sum, 2, &j->text);
+        p.n = (uint64_t)total_count(s, from, to);
+        tsm_exact_add(&p.sum, sums + from, to - from, &j->text);
+        tsm_exact_add(&p.sum, rests + from, to - from, &j->text);
         return p;
     }
 }
@@ -140,16 +164,21 @@ static bool find_point(struct joining *j, int64_t t)
     return true;
 }
 
-static int take_summary(struct tsm_summary_reader *k, int64_t t, const union tsm_num *parts,
-                        struct tsm_err *err)
+static int take_summaries(struct tsm_summary_reader *k, const struct tsm_summaries *s,
+                          struct tsm_err *err)
 {
     struct joining *j = (struct joining *)k;
-    const struct tsm_partial p = partial_of(j, t, parts);
-    const bool fresh = find_point(j, t);
-    if (tsm_join(j->call->fn, j->call->type, &j->current->p, &p, fresh, &j->text)) {
-        j->current->beside = j->beside;
-        if (j->call->type == TSM_STRING)
-            j->current->p.v = tsm_num_at(TSM_STRING, p.v.s, 0, &j->text);
+    for (size_t from = 0, to; from < s->n; from = to) {
+        const bool fresh = find_point(j, s->t[from]);
+        to = from + 1;
+        while (to < s->n && !j->r->c->nparts && s->t[to] > s->t[from] && s->t[to] < j->window.end)
+            to++;
+        const struct tsm_partial p = partial_of(j, s, from, to);
+        if (tsm_join(j->call->fn, j->call->type, &j->current->p, &p, fresh, &j->text)) {
+            j->current->beside = j->beside;
+            if (j->call->type == TSM_STRING)
+                j->current->p.v = tsm_num_at(TSM_STRING, p.v.s, 0, &j->text);
+        }
     }
     return j->n * sizeof *j->points + j->text.bytes > j->r->memory ? tsm_memory_error(j->r, err)
                                                                    : TSM_OK;
@@ -220,7 +249,7 @@ int tsm_summaries_give(struct tsm_summary_reader k, const struct tsm_agg *a, siz
     if (c->method == TSM_AGG_ENDS && !a->r->c->nparts)
         k.wanted = c->fn == TSM_FN_FIRST ? TSM_WANTS_FIRST : TSM_WANTS_LAST;
     k.series = begin_series;
-    k.take = take_summary;
+    k.take = take_summaries;
     j.reader = k;
     int code = tsm_summaries_read(&j.reader, err);
     tsm_finder_release(&j.finder);

@@ -22,20 +22,36 @@ struct tsm_summarized {
         border; /* tmin: where the range of r began before it was left to the raw points */
 };
 
+/* Some summaries of one series and field, as a column for each part that was read. */
+struct tsm_summaries {
+    size_t n;
+    const int64_t *t; /* the starts of their intervals */
+    struct tsm_cells parts[TSM_SUMMARY_FIELDS];
+};
+
+/* A string is borrowed from the column. */
+static inline union tsm_num tsm_summaries_at(const struct tsm_summaries *s,
+                                             enum tsm_summary_part part, size_t i)
+{
+    const struct tsm_cells *c = &s->parts[part];
+    return c->type == TSM_STRING
+               ? (union tsm_num){.s = &c->v.s[i]}
+               : (union tsm_num){.u = c->type == TSM_BOOLEAN ? c->v.b[i] : c->v.u[i]};
+}
+
 /* A reading of one field, series by series. */
 struct tsm_summary_reader {
     const struct tsm_summarized *from;
     struct tsm_plan_field field;
-    /* A bit for each part that is needed besides the count. With none, the field's raw points are
-     * read instead, as the part TSM_SUMMARY_FIRST. */
+    /* A bit for each part that is needed. With none, the field's raw points are read instead, as
+     * the part TSM_SUMMARY_FIRST. */
     unsigned parts;
     int64_t tmin, tmax;               /* of the starts of the intervals */
     enum tsm_summaries_wanted wanted; /* of each series; more may come, and then in any order */
     /* source: its number in `from`. */
     void (*series)(struct tsm_summary_reader *k, const struct tsm_series_head *head,
                    unsigned source);
-    int (*take)(struct tsm_summary_reader *k, int64_t t, const union tsm_num *parts,
-                struct tsm_err *err);
+    int (*take)(struct tsm_summary_reader *k, const struct tsm_summaries *s, struct tsm_err *err);
 };
 
 /* read.c */
