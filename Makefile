@@ -310,7 +310,7 @@ DEBIAN_DBUS = $(if $(wildcard /usr/bin/dbus-daemon),,dbus-x11)
 DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy libcmocka-dev cppcheck shellcheck pyflakes3 \
 	mypy groff-base binutils git $(DEBIAN_NPM)
 DEBIAN_TORTURE = bindfs exfat-fuse exfatprogs e2fsprogs mount
-DEBIAN_BENCH = $(DEBIAN_TEST) victoria-metrics
+DEBIAN_BENCH = $(DEBIAN_TEST) victoria-metrics clickhouse-server
 DEBIAN_ARM64 = $(DEBIAN_BUILD) $(if $(filter __aarch64__,$(MACROS)),,g++-aarch64-linux-gnu) qemu-user
 DEBIAN_COMPOSE = $(if $(shell command -v docker-compose),,docker-compose)
 DEBIAN_NPM = $(if $(shell command -v npm),,nodejs npm)

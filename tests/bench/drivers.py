@@ -11,9 +11,10 @@ import urllib.parse
 
 import influxd
 from measure import Failed, bytes_below, run, settle
-from peers import Victoria
+from peers import ClickHouse, Victoria
 from raftd import Raftd
 from results import BENCH, BUILD
+from tsbs_queries import CLICKHOUSE_TABLE
 
 BESIDE = os.environ.get("BESIDE")
 CORES = len(os.sched_getaffinity(0))
@@ -25,6 +26,7 @@ class Server:
     """How the benchmark drives one kind of server. self.server is like influxd.Influxd."""
 
     buffer = bytearray(1 << 20)
+    write_path = "/write?db=bench"
 
     def create(self, clause):
         self.server.execute("CREATE DATABASE bench" + clause)
@@ -51,7 +53,7 @@ class Server:
 
     def load(self, path):
         """Posts a file of line protocol. Returns the figures of load.c."""
-        url = f"http://127.0.0.1:{self.server.port}/write?db=bench"
+        url = f"http://127.0.0.1:{self.server.port}{self.write_path}"
         done = json.loads(subprocess.check_output(
             [BENCH + "/load", "--clients", str(CORES), "--batch", "10000", "--again",
              "--seconds", "600", url, path]))
@@ -148,10 +150,33 @@ class Metrics(Server):
         return bytes_below(self.server.directory)
 
 
+class Tables(Server):
+    """ClickHouse with the table of the shape cpu. It takes CSV without a header."""
+
+    write_path = "/?" + urllib.parse.urlencode({"query": "INSERT INTO cpu FORMAT CSV"})
+
+    def __init__(self, directory):
+        self.server = ClickHouse(directory)
+
+    def create(self, clause):
+        self.server.execute(CLICKHOUSE_TABLE)
+
+    def path_of(self, query):
+        return query.clickhouse and "/?" + urllib.parse.urlencode({"query": query.clickhouse})
+
+    def ask(self, query, keep):
+        took, body = super().ask(query, keep)
+        return took, body.count(b"\n")
+
+    def compact(self):
+        self.server.execute("OPTIMIZE TABLE cpu FINAL")
+        return bytes_below(self.server.directory)
+
+
 SERVERS = {"tsmkit": lambda directory: Tsmkit(directory, BUILD),
            "dense": lambda directory: Tsmkit(directory, BUILD, "--dense", "all"),
            "beside": lambda directory: Tsmkit(directory, BESIDE),
-           "victoria": Metrics, "influxd": Influx}
+           "victoria": Metrics, "influxd": Influx, "clickhouse": Tables}
 
 
 def why_missing(peer):
@@ -159,5 +184,6 @@ def why_missing(peer):
         return None
     if peer == "beside":
         return None if BESIDE else "BESIDE names no folder"
-    program = {"duckdb": "node", "victoria": Victoria.program, "influxd": "influxd"}[peer]
+    program = {"duckdb": "node", "victoria": Victoria.program, "influxd": "influxd",
+               "clickhouse": ClickHouse.program}[peer]
     return None if shutil.which(program) else program + " is not installed"

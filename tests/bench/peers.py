@@ -1,4 +1,4 @@
-"""tests/bench/peers.py: VictoriaMetrics and DuckDB, for the benchmarks that run beside them."""
+"""tests/bench/peers.py: VictoriaMetrics, ClickHouse and DuckDB, which benchmarks run beside us."""
 
 import contextlib
 import fcntl
@@ -6,7 +6,9 @@ import os
 import shutil
 import subprocess
 import time
+from pathlib import Path
 
+from daemons import Service
 from influxd import Influxd
 from measure import Failed, run, settle
 from raftd import Raftd
@@ -32,6 +34,36 @@ class Victoria(Raftd):
     def command(self):
         return [self.program, "-storageDataPath=" + self.directory, "-retentionPeriod=100y",
                 f"-httpListenAddr=127.0.0.1:{self.port}", "-loggerLevel=WARN", *self.options]
+
+
+class ClickHouse(Service):
+    """It speaks only HTTP, on the loopback address."""
+
+    program = "/usr/sbin/clickhouse-server"
+
+    def command(self):
+        os.makedirs(self.directory, exist_ok=True)
+        config = Path(self.directory, "config.xml")
+        config.write_text(f"""<yandex>
+            <path>{self.directory}/</path> <timezone>UTC</timezone>
+            <listen_host>127.0.0.1</listen_host> <http_port>{self.port}</http_port>
+            <logger><console>1</console><level>warning</level></logger>
+            <mark_cache_size>5368709120</mark_cache_size>
+            <profiles><default/></profiles> <quotas><default/></quotas>
+            <users><default><password/><profile>default</profile><quota>default</quota>
+                <networks><ip>127.0.0.1</ip></networks></default></users>
+        </yandex>""")
+        return [self.program, f"--config-file={config}"]
+
+    def answers(self):
+        super().answers()
+        return self.request("GET", "/ping")[0] == 200
+
+    def execute(self, text):
+        self.connection.close()  # the server closes an idle one
+        status, body = self.request("POST", "/", text)
+        if status != 200:
+            raise Failed(f"{text}: {body.decode(errors='replace')}")
 
 
 class Duck:

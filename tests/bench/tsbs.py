@@ -3,7 +3,7 @@
 PARTS         some of: cpu writers hosts hosts10 devops iot house devices sample (default: all)
 QUERIES       a regular expression: only queries whose whole name matches are timed (default: all)
 SAMPLE        a file of line protocol for the part "sample", which has one shard; may be .xz
-PEERS         some of: dense beside duckdb victoria influxd (default: all; empty: none)
+PEERS         some of: dense beside duckdb clickhouse victoria influxd (default: all; empty: none)
 BESIDE        the folder with the programs of another release, for the peer "beside"
 SCALE         so many times the devices, or the days of the house (default 1)
 LOAD_SECONDS  a peer's load ends after so long; it then gets no queries (default 600)
@@ -81,16 +81,9 @@ LOAD_ROWS = [
     ("memory " + COMPACTED, "… compacted, MB", 1e6, 0),
     *(("serial " + name, "serial share of " + name, 1, 2) for name in SERIAL_GOALS),
 ]
-# Our figure divided by a peer's: part, figure, peer, the bound
-GOALS = [
-    ("cpu", "lastpoint, compacted", "duckdb", "≤", 1),
-    ("cpu", "groupby-orderby-limit, compacted", "duckdb", "≤", 0.2),
-    ("cpu", "double-groupby-all, compacted", "duckdb", "≤", 0.25),
-    ("cpu", "high-cpu-all, compacted", "duckdb", "≤", 0.5),
-    ("hosts", "double-groupby-1, compacted", "duckdb", "≤", 1),
-    ("hosts", "lastpoint, compacted", "duckdb", "≤", 1),
-    ("hosts", "high-cpu-all, compacted", "duckdb", "≤", 1),
-]
+# These take at most half the time of the best peer, and after the load 1.3 times that on files.
+WIDE = "double-groupby-1", "double-groupby-5", "double-groupby-all", "high-cpu-all", "lastpoint"
+PEERS = "duckdb", "clickhouse", "victoria", "influxd"
 FIRST_TWO_ROWS = re.compile(rb'(?<="values":\[)(\[.*?\],){2}')
 # The most bytes per value of dense files; VictoriaMetrics in the same run is a bound, too
 DENSE_GOALS = {"sample": 1.6, "house": 3.5, "devices": 1.75, "cpu": 0.39, "devops": 1.23,
@@ -122,13 +115,13 @@ class Part:
         say(f"   {who}: " + "; ".join(f"{key} {round(n, 3):,}" for key, n in figures.items()))
 
     def check(self, who, name, state, answer):
-        """The answer is bytes, DuckDB's number of rows, or None if it cannot be compared."""
+        """The answer is bytes, a number of rows, or None if it cannot be compared."""
         ours = self.answers.setdefault(name, answer) if who == "tsmkit" else self.answers.get(name)
         if answer is None or ours is None:
             return
         if name == "sum-of-rates" and who not in OURS:  # their first interval is only a part
             answer, ours = (FIRST_TWO_ROWS.sub(b"", bytes(a)) for a in (answer, ours))
-        if not (rows_in(ours) == answer if who == "duckdb" else same(answer, ours)):
+        if not (rows_in(ours) == answer if isinstance(answer, int) else same(answer, ours)):
             self.wrong.append(f"{self.name}, {name}: {who} {state} and tsmkit {FRESH} differ")
             say("   " + self.wrong[-1])
 
@@ -160,11 +153,13 @@ class Part:
                       for draw in self.draws[:7]]
             self.record(who, {"serial " + name: statistics.median(shares)})
 
-    def load(self, who, server, path):
+    def load(self, who, driver, path):
         """Whether all rows were taken."""
+        server = driver.server
         pid, limit = server.process.pid, OUR_LOAD_SECONDS if who in OURS else LOAD_SECONDS
         command = [BENCH + "/load", "--clients", str(self.writers), "--batch", "10000", "--again",
-                   "--seconds", str(limit), f"http://127.0.0.1:{server.port}/write?db=bench", path]
+                   "--seconds", str(limit), f"http://127.0.0.1:{server.port}{driver.write_path}",
+                   path]
         before = cpu_of(pid)
         ended, _, peaks = watch(pid, lambda: subprocess.run(command, stdout=subprocess.PIPE),
                                 SAMPLE_SECONDS)
@@ -198,11 +193,11 @@ class Part:
         server = driver.server.start()
         try:
             driver.create(" WITH SHARD DURATION 5200w" if self.name == "sample" else "")
-            if not self.load(who, server, path) or not self.has_queries:
+            if not self.load(who, driver, path) or not self.has_queries:
                 return
             driver.loaded()
             self.query(who, FRESH, server.process.pid, driver.ask, driver.path_of)
-            if who != "victoria":  # it has no log, and a kill may lose rows
+            if who not in {"victoria", "clickhouse"}:  # they have no log, and a kill may lose rows
                 self.restart(who, driver)
             size = driver.compact()
             if who == "tsmkit":
@@ -227,9 +222,9 @@ class Part:
                               "compacted files": bytes_below(directory)})
             self.query(who, COMPACTED, pid, lambda query, _: execute(query.sql), lambda q: q.sql)
 
-    def measure(self, data, names, how):
+    def measure(self, command, names, how):
         with tempfile.NamedTemporaryFile(dir=os.environ.get("INPUT", WORK)) as text:
-            run(data.command(BENCH), text.name)
+            run(command, text.name)
             os.fsync(text.fileno())  # or the disk is busy with it during the load
             for who in names:
                 directory = fresh(f"{self.name}-{who}")
@@ -242,9 +237,15 @@ class Part:
     def run(self, peers):
         start = time.monotonic()
         say(f"== {self.title()}; queries in ms")
-        self.measure(self.data, ["tsmkit", *(p for p in peers if p in SERVERS)], self.on_server)
-        if "duckdb" in peers and self.data.shape == "cpu" and self.has_queries:
-            self.measure(self.data._replace(shape="cpu-csv"), ["duckdb"], self.on_duck)
+        servers = ["tsmkit", *(p for p in peers if p in SERVERS and p != "clickhouse")]
+        self.measure(self.data.command(BENCH), servers, self.on_server)
+        if self.data.shape == "cpu" and self.has_queries:
+            csv = self.data._replace(shape="cpu-csv").command(BENCH)
+            if "duckdb" in peers:
+                self.measure(csv, ["duckdb"], self.on_duck)
+            if "clickhouse" in peers:
+                rows = ["sh", "-c", '"$@" | tail -n +2', "sh", *csv]
+                self.measure(rows, ["clickhouse"], self.on_server)
         self.answers.clear()
         say(f"   {self.name} took {time.monotonic() - start:.0f} s")
 
@@ -295,9 +296,13 @@ class Part:
                          value <= bound if sign == "≤" else value >= bound)
 
         ours = self.figures.get("tsmkit", {})
-        for part, key, peer, sign, bound in GOALS:
-            if part == self.name and key in ours and key in self.figures.get(peer, {}):
-                goal(f"{key}, tsmkit / {peer}", ours[key] / self.figures[peer][key], sign, bound)
+        peers = [self.figures[peer] for peer in PEERS if peer in self.figures]
+        for name, bound in (dict.fromkeys(WIDE, 0.5) | {"groupby-orderby-limit": 1}).items():
+            key = f"{name}, {COMPACTED}"
+            if key in ours and (times := [peer[key] for peer in peers if key in peer]):
+                goal(f"{key}, tsmkit / the best peer", ours[key] / min(times), "≤", bound)
+        if "rate" in ours and (rates := [peer["rate"] for peer in peers if "rate" in peer]):
+            goal("rows per second, tsmkit / the best peer", ours["rate"] / max(rates), "≥", 2)
         self.judge_dense(goal, ours, self.figures.get("dense", {}))
         for name, bound in SERIAL_GOALS.items():
             if self.name == "hosts" and "serial " + name in ours:
@@ -308,11 +313,11 @@ class Part:
             goal("GB written", ours["all written"] / 1e9, "≤", 0.7 * SCALE)
             goal("peak memory, MiB", ours["memory"] >> 20, "≤", MEMORY_LIMIT >> 20)
         ratios = [(ours[f"{name}, {FRESH}"] / ours[f"{name}, {COMPACTED}"], name)
-                  for name in self.draws[0]
+                  for name in WIDE
                   if f"{name}, {FRESH}" in ours and f"{name}, {COMPACTED}" in ours]
         if ratios:
             worst, name = max(ratios)
-            goal(f"{FRESH} / {COMPACTED}, at worst ({name})", worst, "≤", 2)
+            goal(f"{FRESH} / {COMPACTED}, at worst ({name})", worst, "≤", 1.3)
 
 
 def chosen(variable, known):
@@ -326,7 +331,7 @@ def main():
     start, results, notes, wrong = time.monotonic(), Results(), [], []
     influxd.Service.patience = 600  # a start after a kill reads the log
     parts, peers = chosen("PARTS", PARTS), []
-    for peer in chosen("PEERS", ["dense", "beside", "duckdb", "victoria", "influxd"]):
+    for peer in chosen("PEERS", ["dense", "beside", *PEERS]):
         if why := why_missing(peer):
             notes.append(f"{peer}: {why}")
             say("NOT MEASURED: " + notes[-1])

@@ -8,6 +8,11 @@ from typing import NamedTuple
 MINUTE, HOUR, DAY = 60, 3600, 86400
 FIELDS = ["usage_" + name for name in
           "user system idle nice iowait irq softirq steal guest guest_nice".split()]
+TAGS = "hostname region datacenter rack os arch team service service_version service_environment"
+CLICKHOUSE_TABLE = (
+    f"CREATE TABLE cpu ({' String, '.join(TAGS.split())} String, {' Int64, '.join(FIELDS)} Int64, "
+    "time Int64, at MATERIALIZED toDateTime(intDiv(time, 1000000000))) "
+    "ENGINE = MergeTree ORDER BY (hostname, at)")
 
 
 class Data(NamedTuple):
@@ -51,6 +56,9 @@ class Window(NamedTuple):
     def sql(self):
         return f"time >= epoch_ms({self.start}000) AND time < epoch_ms({self.end}000)"
 
+    def clickhouse(self):
+        return f"at >= toDateTime({self.start}) AND at < toDateTime({self.end})"
+
 
 class Query(NamedTuple):
     """sql is for DuckDB. ranged holds the parameters of a range query of VictoriaMetrics, and
@@ -59,6 +67,7 @@ class Query(NamedTuple):
     sql: str | None = None
     ranged: dict | None = None
     labels: tuple[str, dict] | None = None
+    clickhouse: str | None = None
 
 
 def cpu_table(path):
@@ -92,7 +101,10 @@ def by_interval(fields, hosts, window, interval):
         f"{', '.join(f'{theirs}({name})' for name in names)} FROM cpu "
         f"WHERE {where}{window.sql()} GROUP BY ALL ORDER BY {'t' if hosts else 'hostname, t'}",
         {"query": f"{theirs}({theirs}_over_time({{{metrics}}}[{interval}s])) by (__name__{each})",
-         "start": min(window.start + interval, window.end), "end": window.end, "step": interval})
+         "start": min(window.start + interval, window.end), "end": window.end, "step": interval},
+        clickhouse=f"SELECT toStartOf{unit.title()}(at) AS t{each}, "
+        f"{', '.join(f'{theirs}({name})' for name in names)} FROM cpu WHERE {where}"
+        f"{window.clickhouse()} GROUP BY t{each} ORDER BY {'t' if hosts else 'hostname, t'}")
 
 
 def cpu(data, rng):
@@ -108,16 +120,21 @@ def cpu(data, rng):
     for name, hosts in ("1", any_of("hostname", some_hosts(data, rng, 1)) + " AND "), ("all", ""):
         high = "SELECT * FROM cpu WHERE usage_user > 90.0 AND " + hosts
         window = data.window(rng, 12 * HOUR)
-        found["high-cpu-" + name] = Query(high + str(window), f"{high}{window.sql()} ORDER BY time")
+        found["high-cpu-" + name] = Query(high + str(window), f"{high}{window.sql()} ORDER BY time",
+                                          clickhouse=f"{high}{window.clickhouse()} ORDER BY at")
     found["lastpoint"] = Query(
         "SELECT * FROM cpu GROUP BY hostname ORDER BY time DESC LIMIT 1",
         "SELECT * FROM cpu JOIN (SELECT hostname, max(time) AS time FROM cpu GROUP BY hostname) "
-        "USING (hostname, time) ORDER BY hostname")
+        "USING (hostname, time) ORDER BY hostname",
+        clickhouse="SELECT * FROM cpu WHERE (hostname, at) IN "
+        "(SELECT hostname, max(at) FROM cpu GROUP BY hostname) ORDER BY hostname")
     end = data.window(rng, HOUR).end
     found["groupby-orderby-limit"] = Query(
         f"SELECT max(usage_user) FROM cpu WHERE time < {end}s GROUP BY time(1m) LIMIT 5",
         "SELECT date_trunc('minute', time) AS t, max(usage_user) FROM cpu "
-        f"WHERE time < epoch_ms({end}000) GROUP BY t ORDER BY t DESC LIMIT 5")
+        f"WHERE time < epoch_ms({end}000) GROUP BY t ORDER BY t DESC LIMIT 5",
+        clickhouse="SELECT toStartOfMinute(at) AS t, max(usage_user) FROM cpu "
+        f"WHERE at < toDateTime({end}) GROUP BY t ORDER BY t DESC LIMIT 5")
     found["sum-of-rates"] = Query(  # not of TSBS, but common in dashboards
         "SELECT sum(d) FROM (SELECT non_negative_derivative(max(usage_user), 1s) AS d FROM cpu "
         f"GROUP BY time(1m), hostname) WHERE {data.window(rng, 12 * HOUR)} GROUP BY time(1m)")
