@@ -23,6 +23,8 @@
 #   groups     counts by a field, and a histogram, over 10 million rows beside DuckDB
 #   sensors    text, distinct values, percentiles, ORDER BY and short intervals beside DuckDB,
 #              on TSM and dense files; BESIDE=FOLDER adds the programs there
+#   survey   every feature through each interface, at two sizes, beside influxd and DuckDB; prints
+#            the ten worst ratios; survey.py names its settings
 #   extensions months, joins, fill(carry) and date_part() beside plain InfluxQL, and the cost
 #              of --max-select-points; only printed
 #   release    loading, starting and small queries beside the programs in BESIDE=FOLDER
