@@ -233,10 +233,23 @@ TSM_VECTOR static bool add_many(struct tsm_exact *s, const double *v, size_t n)
 
 /* ---- the sum --------------------------------------------------------------------------------- */
 
+static bool add_narrow(struct tsm_exact *s, const double *v, size_t n)
+{
+    return n >= MANY && tsm_has_vectors() ? add_many(s, v, n) : add_fast(s, v, n);
+}
+
 void tsm_exact_add(struct tsm_exact *s, const double *v, size_t n, struct tsm_arena *a)
 {
-    if (n >= MANY && tsm_has_vectors() ? add_many(s, v, n) : add_fast(s, v, n))
+    if (add_narrow(s, v, n))
         return;
+    if (s->wide) { /* The two doubles are full. Once they are empty, most values fit again. */
+        wide_add(s->wide, s->high);
+        wide_add(s->wide, s->low);
+        s->high = s->low = 0;
+        for (size_t i = add_narrow(s, v, n) ? n : 0; i < n; i++)
+            wide_add(s->wide, v[i]);
+        return;
+    }
     struct tsm_exact_wide w = widen(s);
     for (size_t i = 0; i < n; i++)
         wide_add(&w, v[i]);

@@ -85,14 +85,17 @@ static void every_order_and_cut_is_the_same(void **state)
         size_t n = tsm_exact_parts(&whole, parts, 64);
         assert_true(n <= 64 && (n == 0 || parts[0] == sum));
         shuffle(v);
-        struct tsm_exact all = {0};
+        struct tsm_exact all = {0}, running = {0};
         for (size_t from = 0, to; from < VALUES; from = to) {
             struct tsm_exact one = {0};
             to = from + 1 + (size_t)rand() % 100;
             to = to < VALUES ? to : VALUES;
             tsm_exact_add(&one, v + from, to - from, &arena);
             tsm_exact_join(&all, &one, &arena);
+            tsm_exact_add(&running, v + from, to - from, &arena);
         }
+        assert_int_equal(tsm_exact_parts(&running, others, 64), n);
+        assert_memory_equal(parts, others, n * sizeof *parts);
         assert_true(tsm_exact_value(&all) == sum);
         assert_int_equal(tsm_exact_parts(&all, others, 64), n);
         assert_memory_equal(parts, others, n * sizeof *parts);
@@ -115,6 +118,9 @@ static void parts_are_limited(void **state)
     assert_int_equal(tsm_exact_parts(&s, parts, 3), SIZE_MAX);
     assert_int_equal(tsm_exact_parts(&s, parts, 4), 4);
     assert_memory_equal(parts, v, sizeof v);
+    tsm_exact_add(&s, &(double){-INFINITY}, 1, &arena); /* to a sum that is wide */
+    assert_true(tsm_exact_value(&s) == -INFINITY);
+    assert_int_equal(tsm_exact_parts(&s, parts, 4), SIZE_MAX);
     const double large[] = {DBL_MAX, DBL_MAX};
     s = (struct tsm_exact){0};
     tsm_exact_add(&s, large, 2, &arena);
