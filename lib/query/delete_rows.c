@@ -46,6 +46,8 @@ struct finding {
     struct tsm_arena arena; /* of their texts */
     struct tsm_buf list, series;
     size_t ncolumns;
+    uint64_t rows;  /* of all parts */
+    bool uncounted; /* only one field of some has been read */
     int64_t *times; /* of the series */
     size_t ntimes, captimes;
 };
@@ -69,8 +71,9 @@ static struct load *load_at(struct policy *p, int64_t time)
     return &p->loads[p->last];
 }
 
-static int count_values(struct finding *f, const struct tsm_rows *rows, struct tsm_err *err)
+static int count_values(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
+    struct finding *f = (struct finding *)s;
     for (size_t i = 0; i < rows->n; i++) {
         struct load *load = load_at(&f->policy, rows->columns[0].v.i[i]);
         for (size_t c = 1; c < f->ncolumns; c++)
@@ -81,7 +84,7 @@ static int count_values(struct finding *f, const struct tsm_rows *rows, struct t
                                "delete shorter ranges of time, with tsm-compact between them",
                                SHARD_VALUES);
     }
-    return TSM_OK;
+    return tsm_control_check(f->q.opt->control, 0, err);
 }
 
 static void release_policy(struct policy *p)
@@ -140,8 +143,8 @@ static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
     TSM_GROW(f->times, f->ntimes + rows->n, f->captimes);
     memcpy(f->times + f->ntimes, rows->columns[0].v.i, rows->n * sizeof *f->times);
     f->ntimes += rows->n;
-    int rc = count_values(f, rows, err);
-    return rc == TSM_OK ? tsm_control_check(f->q.opt->control, 0, err) : rc;
+    f->rows += rows->n;
+    return count_values(s, rows, err);
 }
 
 static int on_series_end(struct tsm_sink *s, struct tsm_err *err)
@@ -168,6 +171,17 @@ static bool is_hidden(const struct tsm_database *db, const struct tsm_rp *rp,
     return tsm_downsampled_find(db, rp, &d) && d.target == rp;
 }
 
+static int search(struct finding *f, const struct tsm_database *db, struct tsm_delete_part *part,
+                  struct tsm_expr *witness, struct tsm_err *err)
+{
+    const struct tsm_rp *rp = tsm_meta_rp(db, part->source.rp);
+    if (f->policy.rp != rp)
+        release_policy(&f->policy);
+    f->policy.rp = rp;
+    f->uncounted |= witness != NULL;
+    return tsm_rows_search(&f->q, &part->source, part->condition, witness, &f->sink, err);
+}
+
 static int find_rows(struct finding *f, const struct tsm_database *db, struct tsm_delete_part *part,
                      struct tsm_err *err)
 {
@@ -175,17 +189,28 @@ static int find_rows(struct finding *f, const struct tsm_database *db, struct ts
         .kind = TSM_STATEMENT_DELETE,
         .title = "DELETE",
         .u.show = {.sources = &part->source, .nsources = 1, .condition = part->condition}};
-    const struct tsm_rp *rp = tsm_meta_rp(db, part->source.rp);
-    if (f->policy.rp != rp)
-        release_policy(&f->policy);
-    f->policy.rp = rp;
     f->measurement = part->source.name;
-    if (!has_summaries(db, rp, &f->summaries))
+    if (!has_summaries(db, tsm_meta_rp(db, part->source.rp), &f->summaries))
         f->summaries.target = NULL;
     int rc = tsm_change_set_text(&f->change, &logged, &f->arena, err);
     if (rc == TSM_OK)
-        rc = tsm_rows_search(&f->q, &part->source, part->condition, &f->sink, err);
+        rc = search(f, db, part, tsm_rows_witness(part->condition), err);
     end_list(f);
+    return rc;
+}
+
+/* Reads all fields of the rows that were found, if their values might exceed the limit. */
+static int count_all(struct finding *f, const struct tsm_database *db, const struct tsm_show *what,
+                     struct tsm_delete_plan *plan, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    if (!f->uncounted || f->rows * plan->most_fields <= SHARD_VALUES)
+        return rc;
+    release_policy(&f->policy);
+    f->sink = (struct tsm_sink){.series_begin = on_series, .rows = count_values};
+    for (size_t i = 0; i < plan->nparts && rc == TSM_OK; i++)
+        if (!is_hidden(db, tsm_meta_rp(db, plan->parts[i].source.rp), what))
+            rc = search(f, db, &plan->parts[i], NULL, err);
     return rc;
 }
 
@@ -302,7 +327,7 @@ static int prepare(struct finding *f, const struct tsm_statement *st, bool by_ta
     for (size_t i = 0; i < plan->nparts && rc == TSM_OK; i++)
         if (!is_hidden(db, tsm_meta_rp(db, plan->parts[i].source.rp), &st->u.show))
             rc = find_rows(f, db, &plan->parts[i], err);
-    return rc;
+    return rc == TSM_OK ? count_all(f, db, &st->u.show, plan, err) : rc;
 }
 
 /* Who may write may delete, so the rows are read without the right to. Nothing is skipped: an

@@ -58,6 +58,21 @@ END
     counts_first daemon
 }
 
+@test "whole rows go, whether or not one field finds them all" {
+    local case
+    for case in 'v > 1:1 3 4' 'v != 1:1 3 4' "s = 'x' AND h = 'a':1 3 4" "w = 3 AND v < 9:1 2 3 4" \
+        "v > 1 OR h = 'b':1 3" "(v > 1 OR w = 3) AND h = 'a':1 4"; do
+        put <<END
+m,h=a v=1,w=1 1
+m,h=a v=2,w=2,s="x" 2
+m,h=a w=3 3
+m,h=b w=4,s="x" 4
+END
+        gives "DELETE FROM m WHERE ${case%:*}; SELECT w FROM m" \
+            "$(sed -E 's/[0-9]/&,&/g' <<<"${case#*:}")"
+    done
+}
+
 @test "a tag stays a tag where another measurement has the field" {
     put <<END
 one s="bad",v=1 1

@@ -187,6 +187,7 @@ static int on_keys(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
     const struct tsm_cells *keys = &rows->columns[0];
     if (rows->n && keys->type != TSM_STRING)
         return tsm_err_set(err, TSM_ECORRUPT, "the names of fields and tags cannot be read");
+    k->plan->most_fields += k->found == &k->fields ? rows->n : 0;
     for (size_t i = 0; i < rows->n; i++) {
         size_t at = tsm_name_set_find(&k->names, keys->v.s[i], 0);
         if (at == SIZE_MAX)

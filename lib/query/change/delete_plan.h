@@ -33,6 +33,7 @@ struct tsm_delete_plan {
     bool by_rows; /* else there are no parts: the statement is carried out as it is */
     struct tsm_delete_part *parts;
     size_t nparts, capparts;
+    size_t most_fields;        /* no row of a part has more */
     const char *why_no_fields; /* without by_rows: for a refusal of fields; or NULL */
     struct tsm_arena arena;
 };

@@ -7,12 +7,38 @@
 #include "query/exec/exec.h"
 #include "base/banned.h"
 
+/* A missing value may compare like false or like an empty text, but not like these. */
+static bool rejects_missing(enum tsm_token op, const struct tsm_expr *with)
+{
+    if (with->kind == TSM_EXPR_STRING)
+        return op == TSM_TOK_EQ && with->u.string.n;
+    return op >= TSM_TOK_EQ && op <= TSM_TOK_GTE &&
+           (with->kind == TSM_EXPR_INTEGER || with->kind == TSM_EXPR_NUMBER);
+}
+
+struct tsm_expr *tsm_rows_witness(struct tsm_expr *e)
+{
+    if (e->kind == TSM_EXPR_PAREN)
+        return tsm_rows_witness(e->u.paren);
+    if (e->kind != TSM_EXPR_BINARY)
+        return NULL;
+    struct tsm_expr *left = e->u.binary.lhs, *right = e->u.binary.rhs;
+    if (e->u.binary.op == TSM_TOK_AND) {
+        left = tsm_rows_witness(left);
+        return left ? left : tsm_rows_witness(right);
+    }
+    bool is_field = left->kind == TSM_EXPR_VAR && left->u.var.type == TSM_DATA_ANY_FIELD &&
+                    !tsm_expr_is_time(left);
+    return is_field && rejects_missing(e->u.binary.op, right) ? left : NULL;
+}
+
 int tsm_rows_search(struct tsm_query_ctx *q, struct tsm_source *source, struct tsm_expr *condition,
-                    struct tsm_sink *sink, struct tsm_err *err)
+                    struct tsm_expr *witness, struct tsm_sink *sink, struct tsm_err *err)
 {
     struct tsm_expr fields = {.kind = TSM_EXPR_WILDCARD, .u.wildcard = TSM_DATA_ANY_FIELD};
     struct tsm_expr tags = {.kind = TSM_EXPR_WILDCARD}, *dimension = &tags;
-    const struct tsm_select select = {.fields = &(struct tsm_select_field){.expr = &fields},
+    struct tsm_select_field column = {.expr = witness ? witness : &fields};
+    const struct tsm_select select = {.fields = &column,
                                       .nfields = 1,
                                       .sources = source,
                                       .nsources = 1,
@@ -99,7 +125,8 @@ static int compare(struct comparing *k, const struct tsm_change *c, const struct
     struct tsm_expr *condition = and_time(&k->listed.arena, what->condition, TSM_TOK_GTE, tmin);
     condition = and_time(&k->listed.arena, condition, TSM_TOK_LTE, tmax);
     tsm_query_ctx_init(&q, &opt);
-    int rc = tsm_rows_search(&q, what->sources, condition, &k->sink, err);
+    int rc = tsm_rows_search(&q, what->sources, condition, tsm_rows_witness(condition), &k->sink,
+                             err);
     rc = tsm_query_ctx_check(&q, rc, err);
     tsm_query_ctx_release(&q);
     return rc;

@@ -11,9 +11,13 @@
 #include "query/change/change.h"
 #include "query/context/context.h"
 
-/* Gives the sink all fields of the matching rows, with a series for each set of tags. */
+/* Returns a field of the condition that each matching row has, or NULL. To find the rows, it is
+ * enough to read this one. */
+struct tsm_expr *tsm_rows_witness(struct tsm_expr *condition);
+/* Gives the sink the matching rows, with a series for each set of tags. They have the witness, or
+ * all fields if that is NULL. */
 int tsm_rows_search(struct tsm_query_ctx *q, struct tsm_source *source, struct tsm_expr *condition,
-                    struct tsm_sink *sink, struct tsm_err *err);
+                    struct tsm_expr *witness, struct tsm_sink *sink, struct tsm_err *err);
 
 struct tsm_recheck {
     const struct tsm_fs *fs;
