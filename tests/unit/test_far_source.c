@@ -208,6 +208,12 @@ static void test_split(void **state)
         "SELECT max(x) FROM (SELECT mean(v) AS x FROM m GROUP BY host) GROUP BY rack",
         "SELECT x FROM (SELECT v - i AS x FROM m WHERE host != 'h3') WHERE x > 900 LIMIT 20",
         "SELECT count(v) FROM /m|w/ GROUP BY rack",
+        "SELECT * FROM m ORDER BY v DESC LIMIT 4 OFFSET 3",
+        "SELECT i, host FROM m WHERE v > 9 GROUP BY rack ORDER BY i LIMIT 5",
+        "SELECT i, v FROM /m|w/ ORDER BY i DESC, v LIMIT 7",
+        "SELECT v, s FROM m ORDER BY s DESC LIMIT 3",
+        "SELECT v - i AS x, host FROM m ORDER BY x LIMIT 3",
+        "SELECT sum(i), last(v) FROM (SELECT v, i FROM m ORDER BY v LIMIT 9)",
     };
     char places[MACHINES + 1][96];
     struct far_source sources[MACHINES];
@@ -252,6 +258,58 @@ static void test_split(void **state)
         far_source_close(&sources[k]);
 }
 
+static size_t answered; /* bytes */
+static unsigned questions;
+
+static void measure(struct tsm_buf *answer)
+{
+    answered += answer->len;
+}
+
+/* The first question for rows gets a part that the machine does not know, as if it were older. */
+static void extend_once(struct tsm_buf *question)
+{
+    if (++questions == 2)
+        tsm_buf_byte(question, 0);
+}
+
+/* Returns the bytes that a machine sends. The result must be that of local shards, also where
+ * values and times are equal. */
+static size_t bytes_for(const char *query, void (*spoil_question)(struct tsm_buf *))
+{
+    struct tsm_query_options near = options(), far = options();
+    struct far_source source;
+    struct tsm_remote_source *all = &source.remote;
+    struct tsm_machines machines = {.all = &all, .n = 1};
+    far_source_open(&source, &near);
+    source.spoil_answer = measure;
+    source.spoil_question = spoil_question;
+    tsm_machines_init(&machines);
+    far.source = &machines.source;
+    answered = questions = 0;
+    char *want = query_answer(&near, tsm_str_of(query)),
+         *got = query_answer(&far, tsm_str_of(query));
+    assert_non_null(strstr(want, "values"));
+    assert_string_equal(got, want);
+    far_source_close(&source);
+    tsm_free(want);
+    tsm_free(got);
+    return answered;
+}
+
+static void test_only_top_rows_travel(void **state)
+{
+    static const char *const sorted[] = {
+        "SELECT * FROM m ORDER BY v DESC LIMIT 5",
+        "SELECT v, i FROM m GROUP BY rack ORDER BY i LIMIT 3 OFFSET 2",
+        "SELECT v, s FROM m ORDER BY s LIMIT 4",
+        "SELECT max(i) FROM (SELECT v, i FROM m ORDER BY v, i DESC LIMIT 1)",
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof sorted / sizeof *sorted; i++)
+        assert_true(10 * bytes_for(sorted[i], NULL) < bytes_for(sorted[i], extend_once));
+}
+
 static void spoil(struct tsm_buf *b)
 {
     size_t at = (size_t)rand() % b->len;
@@ -289,8 +347,12 @@ static void test_damage(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_asks),  cmocka_unit_test(test_memory),
-                                       cmocka_unit_test(test_error), cmocka_unit_test(test_split),
-                                       cmocka_unit_test(test_whole), cmocka_unit_test(test_damage)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_asks),
+                                       cmocka_unit_test(test_memory),
+                                       cmocka_unit_test(test_error),
+                                       cmocka_unit_test(test_split),
+                                       cmocka_unit_test(test_whole),
+                                       cmocka_unit_test(test_damage),
+                                       cmocka_unit_test(test_only_top_rows_travel)};
     return cmocka_run_group_tests(tests, setup, teardown);
 }

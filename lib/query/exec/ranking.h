@@ -11,6 +11,17 @@
 struct tsm_ranking;
 struct tsm_ranked_series;
 
+/* Returns a number that ascends in the order of values, which are given by their bits. */
+static inline uint64_t tsm_ranking_place(enum tsm_type type, bool descending, uint64_t bits)
+{
+    const uint64_t sign = (uint64_t)1 << 63;
+    if (type == TSM_FLOAT)
+        bits = bits & sign ? -bits : bits | sign; /* both zeros get one place */
+    else if (type == TSM_INTEGER || type == TSM_TIME)
+        bits ^= sign;
+    return descending ? ~bits : bits;
+}
+
 /* r has HAVING or ORDER BY, and must live longer. */
 struct tsm_ranking *tsm_ranking_new(const struct tsm_run *r);
 void tsm_ranking_free(struct tsm_ranking *s); /* NULL is allowed */

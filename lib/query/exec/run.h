@@ -22,6 +22,19 @@ struct tsm_group_key { /* a dimension whose values are computed from rows: group
     enum tsm_data_type type;
 };
 
+static inline bool tsm_aux_is_field(const struct tsm_aux *a)
+{
+    return a->index != SIZE_MAX && a->type != TSM_DATA_TAG;
+}
+
+/* What ORDER BY and LIMIT keep of each group's rows. */
+struct tsm_top_rows {
+    uint64_t needed; /* so many; 0: any row may be needed */
+    size_t aux;      /* the first key is this field of the shape as it is; or SIZE_MAX */
+    bool descending;
+    bool by_time; /* there is no second key, so the earlier one of equal values wins */
+};
+
 struct tsm_run {
     struct tsm_query_ctx *q;
     struct tsm_compiled *c;
@@ -67,6 +80,8 @@ struct tsm_run {
     /* The outer functions do not need ascending times, so the series of one answer may come
      * one after the other (TSM_USE_UNMERGED_SERIES). */
     bool unmerged;
+
+    struct tsm_top_rows top; /* in a question to another machine; its key is a field */
 
     int64_t slimit;      /* so many series with rows are enough; 0: all are needed */
     struct tsm_str *own; /* the dimensions that the statement itself names */

@@ -212,12 +212,32 @@ static bool sorts_by_row(const struct tsm_run *r)
 {
     const struct tsm_result_clauses *c = r->c->result;
     const struct tsm_shape *s = r->shape;
-    if (!c || c->having || !c->written->nkeys || !c->written->limit || tsm_row_fill_asked(r) ||
+    if (!c) /* the machine that asks has decided */
+        return r->top.needed;
+    if (c->having || !c->written->nkeys || !c->written->limit || tsm_row_fill_asked(r) ||
         r->series.ndims != r->plan->ndimensions || s->ncalls || s->nderived || r->c->nparts)
         return false;
     /* A computed key may read the time, which shift() changes. */
     return !r->c->shift ||
            (!r->c->shift->drops && s->result.first_key && !s->columns[s->result.first_key].program);
+}
+
+struct tsm_top_rows tsm_top_rows_of(const struct tsm_run *r)
+{
+    const struct tsm_result_clauses *c = r->c->result;
+    const struct tsm_shape *s = r->shape;
+    if (!tsm_strategy_allows(r, TSM_USE_TOP_N_ROWS))
+        return (struct tsm_top_rows){0};
+    if (!c)
+        return r->top;
+    const struct tsm_out_column *key = &s->columns[s->result.first_key];
+    const struct tsm_aux *a = s->result.first_key && !key->program && key->input < s->naux
+                                  ? &s->aux[key->input]
+                                  : NULL;
+    bool stored = a && tsm_aux_is_field(a) && a->vec == tsm_program_type(s->result.keys[0]);
+    return (struct tsm_top_rows){(uint64_t)c->written->limit + (uint64_t)c->written->offset,
+                                 stored ? key->input : SIZE_MAX, c->keys[0].descending,
+                                 c->nkeys == 1};
 }
 
 /* Lists of values cannot be trimmed or reversed. */

@@ -54,6 +54,8 @@ bool tsm_needs_only_ends(const struct tsm_run *r);
 int64_t tsm_look_back_start(const struct tsm_run *r);
 /* The last time that r reads, if it has opened later shards and may skip them; else INT64_MAX. */
 int64_t tsm_look_ahead_end(const struct tsm_run *r);
+/* Returns the rows that TSM_USE_TOP_N_ROWS may search for: none if it does not suit r. */
+struct tsm_top_rows tsm_top_rows_of(const struct tsm_run *r);
 /* Whether each row of b depends on one stored row alone. */
 bool tsm_gives_plain_rows(const struct tsm_run *b);
 

@@ -302,6 +302,9 @@ static int ask_spans(const struct tsm_machines *m, struct tsm_run *r, round_fn *
 static int machines_rows(const struct tsm_select_source *source, struct tsm_run *r,
                          struct tsm_operator *next, struct tsm_err *err)
 {
+    struct tsm_top_rows top = tsm_top_rows_of(r);
+    if (top.aux != SIZE_MAX) /* the best rows of all are among the best of each machine */
+        r->top = top;
     return ask_spans((const struct tsm_machines *)source, r, merge_rows, next, err);
 }
 

@@ -514,7 +514,7 @@ bool tsm_question_has_shortcuts(const struct tsm_run *r)
     for (size_t i = 0; r->whole && i < r->shape->ncalls; i++)
         if (r->shape->calls[i].fn == TSM_FN_PERCENTILE && r->shape->calls[i].percentile < 50)
             return true; /* 0.7.0 picks no value where the rank is below 1 */
-    return r->slimit;
+    return r->slimit || r->top.needed;
 }
 
 static bool looks_back(const struct tsm_run *r)
@@ -539,6 +539,17 @@ static void looking_back(struct packer *p, struct tsm_run *r)
         meter(p, r);
 }
 
+static void top_rows(struct packer *p, struct tsm_run *r)
+{
+    struct tsm_top_rows *top = &r->top;
+    top->needed = number(p, top->needed, UINT64_MAX);
+    top->aux = place(p, top->aux, r->shape->naux);
+    top->descending = flag(p, top->descending);
+    top->by_time = flag(p, top->by_time);
+    p->bad = p->bad || top->aux == SIZE_MAX || !tsm_aux_is_field(&r->shape->aux[top->aux]) ||
+             r->shape->ncalls || r->c->meter;
+}
+
 /* Only a question that needs these parts has them. */
 static void extensions(struct packer *p, struct tsm_run *r)
 {
@@ -557,6 +568,8 @@ static void extensions(struct packer *p, struct tsm_run *r)
         looking_back(p, r);
     if (p->out ? tsm_question_has_shortcuts(r) : p->in.p != p->in.end)
         r->slimit = (int64_t)number(p, (uint64_t)r->slimit, INT64_MAX);
+    if (p->out ? r->top.needed != 0 : p->in.p != p->in.end)
+        top_rows(p, r);
 }
 
 /* 0.7.0 tells only how many intervals a transform looks back, unless there is an extension. */

@@ -245,6 +245,7 @@ static int ask(const struct tsm_select_source *s, struct tsm_run *r, enum tsm_qu
     bool unread = code == TSM_ECORRUPT && err->reason == TSM_REASON_BAD_REQUEST;
     if (unread && kind != TSM_ASK_NAMES && tsm_question_has_shortcuts(r)) {
         r->slimit = 0;
+        r->top.needed = 0;
         r->whole = false;
         code = ask(s, r, kind, next, err);
     } else if (unread && r->formulas)

@@ -12,6 +12,7 @@
 #include "base/parallel.h"
 #include "base/sort.h"
 #include "codec/repeats.h"
+#include "query/exec/ranking.h"
 #include "query/exec/series/series_field.h"
 #include "query/exec/shards/shards_rows_key.h"
 #include "query/expr/heap.h"
@@ -81,15 +82,6 @@ struct tsm_best_rows {
 
 #define COMPARE(x, y) (((x) > (y)) - ((x) < (y)))
 #define SIGN ((uint64_t)1 << 63)
-
-static inline uint64_t rank_of(enum tsm_type type, bool descending, uint64_t bits)
-{
-    if (type == TSM_FLOAT)
-        bits = bits & SIGN ? -bits : bits | SIGN; /* both zeros get one rank */
-    else if (type == TSM_INTEGER)
-        bits ^= SIGN;
-    return descending ? ~bits : bits;
-}
 
 static bool is_nan(enum tsm_type type, uint64_t bits)
 {
@@ -189,10 +181,11 @@ static void add_numbers(struct tsm_best_rows *b, const int64_t *t, struct tsm_ce
     const uint64_t *v = keys.v.u;
     enum tsm_type type = keys.type;
     bool descending = b->descending;
-    bool backwards = rank_of(type, descending, v[n - 1]) < rank_of(type, descending, v[0]);
+    bool backwards = tsm_ranking_place(type, descending, v[n - 1]) <
+                     tsm_ranking_place(type, descending, v[0]);
     for (size_t k = 0; k < n; k++) {
         size_t i = backwards ? n - 1 - k : k;
-        uint64_t rank = rank_of(type, descending, v[i]);
+        uint64_t rank = tsm_ranking_place(type, descending, v[i]);
         if (reaches_cutoff(b, rank, t[i]) && !is_nan(type, v[i]) && b->known &&
             !(keys.nulls && keys.nulls[i]))
             add_row(b, (struct row){rank, t[i], series, .minus_zero = v[i] == SIGN});
@@ -362,7 +355,9 @@ static void list_block(void *ctx, struct tsm_span block, const struct tsm_summar
         b->known = false;
     if (summary && l->bounded) {
         uint64_t best = b->descending ? summary->max : summary->min;
-        s.best.rank = is_nan(b->key.type, best) ? 0 : rank_of(b->key.type, b->descending, best);
+        s.best.rank = is_nan(b->key.type, best)
+                          ? 0
+                          : tsm_ranking_place(b->key.type, b->descending, best);
     }
     if (!reaches_cutoff(b, s.best.rank, s.best.t))
         return;
@@ -509,13 +504,11 @@ static size_t fitting(const struct tsm_run *r, size_t size, size_t most)
 
 struct tsm_best_rows *tsm_best_rows_new(const struct tsm_run *r)
 {
-    if (!tsm_strategy_allows(r, TSM_USE_TOP_N_ROWS))
-        return NULL;
     struct tsm_row_key key;
-    const struct tsm_result_clauses *c = r->c->result;
-    uint64_t needed = (uint64_t)c->written->limit + (uint64_t)c->written->offset;
+    const struct tsm_top_rows top = tsm_top_rows_of(r);
+    const uint64_t needed = top.needed;
     size_t most_rows = fitting(r, 2 * sizeof(struct row), MOST_ROWS);
-    if (needed > most_rows || !tsm_row_key_init(&key, r))
+    if (!needed || needed > most_rows || !tsm_row_key_init(&key, r, top.aux))
         return NULL;
     bool bounded = key.stored && tsm_type_is_number(key.type);
     if (!bounded && most_rows > needed + MOST_EQUALS)
@@ -526,8 +519,8 @@ struct tsm_best_rows *tsm_best_rows_new(const struct tsm_run *r)
         .reader = tsm_row_reader_new(r, r->filters),
         .key = key,
         .bounded = bounded,
-        .descending = c->keys[0].descending,
-        .by_time = c->nkeys == 1,
+        .descending = top.descending,
+        .by_time = top.by_time,
         .needed = (size_t)needed,
         .most_rows = most_rows,
         .most_stretches = fitting(r, sizeof(struct stretch), MOST_STRETCHES),

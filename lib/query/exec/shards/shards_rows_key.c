@@ -5,11 +5,6 @@
 #include "query/exec/series/series_field.h"
 #include "base/banned.h"
 
-static bool is_field(const struct tsm_aux *a)
-{
-    return a->index != SIZE_MAX && a->type != TSM_DATA_TAG;
-}
-
 /* Marks the inputs behind the key. *strict: it is missing wherever one of them is. */
 static bool find_inputs(const struct tsm_shape *s, bool *inputs, bool *strict)
 {
@@ -29,11 +24,18 @@ static bool find_inputs(const struct tsm_shape *s, bool *inputs, bool *strict)
     return usable;
 }
 
-bool tsm_row_key_init(struct tsm_row_key *k, const struct tsm_run *r)
+bool tsm_row_key_init(struct tsm_row_key *k, const struct tsm_run *r, size_t aux)
 {
     const struct tsm_shape *s = r->shape;
-    const struct tsm_out_column *named = &s->columns[s->result.first_key];
     bool strict;
+    if (aux != SIZE_MAX) {
+        *k = (struct tsm_row_key){s->aux[aux].vec, .stored = true, .driver = s->aux[aux].index};
+        if (k->type >= TSM_TYPES)
+            return false;
+        k->wanted = tsm_calloc(r->plan->nfields, sizeof *k->wanted);
+        k->wanted[k->driver] = true;
+        return true;
+    }
     *k = (struct tsm_row_key){.type = tsm_program_type(s->result.keys[0]), .driver = TSM_NO_DRIVER};
     k->inputs = tsm_calloc(s->naux + TSM_DATE_PARTS, sizeof *k->inputs);
     if (k->type >= TSM_TYPES || !find_inputs(s, k->inputs, &strict)) {
@@ -41,14 +43,12 @@ bool tsm_row_key_init(struct tsm_row_key *k, const struct tsm_run *r)
         return false;
     }
     for (size_t i = 0; i < s->naux && strict; i++)
-        if (k->inputs[i] && is_field(&s->aux[i]))
+        if (k->inputs[i] && tsm_aux_is_field(&s->aux[i]))
             k->driver = s->aux[i].index;
     k->wanted = tsm_calloc(r->plan->nfields + 1, sizeof *k->wanted);
     for (size_t i = 0; i < s->naux; i++) /* without a driver, each field makes rows */
-        if (is_field(&s->aux[i]) && (k->inputs[i] || k->driver == TSM_NO_DRIVER))
+        if (tsm_aux_is_field(&s->aux[i]) && (k->inputs[i] || k->driver == TSM_NO_DRIVER))
             k->wanted[s->aux[i].index] = true;
-    k->stored = s->result.first_key && !named->program && k->driver != TSM_NO_DRIVER &&
-                s->aux[named->input].vec == k->type;
     tsm_run_output_init(&k->output, r);
     k->space = tsm_program_space_new();
     return true;
@@ -74,7 +74,7 @@ bool tsm_row_key_compute(struct tsm_row_key *k, const struct tsm_batch *b, struc
     for (size_t i = 0; i < s->naux; i++) {
         const struct tsm_aux *a = &s->aux[i];
         if (k->inputs[i] && a->index != SIZE_MAX)
-            o->inputs[i] = b->columns[a->index + (is_field(a) ? 0 : o->r->plan->nfields)];
+            o->inputs[i] = b->columns[a->index + (tsm_aux_is_field(a) ? 0 : o->r->plan->nfields)];
         else
             o->inputs[i] = a->vec == TSM_NONE ? (struct tsm_cells){.type = TSM_NONE}
                                               : tsm_missing_cells(a->vec);

@@ -18,8 +18,9 @@ struct tsm_row_key {
 };
 
 /* Returns false, and holds nothing, if the key depends on no field or tag of a row, or on a
- * dimension. r has ORDER BY, and neither functions nor derived inputs. */
-bool tsm_row_key_init(struct tsm_row_key *k, const struct tsm_run *r);
+ * dimension. r has ORDER BY, and neither functions nor derived inputs. aux is that of its
+ * struct tsm_top_rows. */
+bool tsm_row_key_init(struct tsm_row_key *k, const struct tsm_run *r, size_t aux);
 void tsm_row_key_release(struct tsm_row_key *k);
 
 /* Computes the keys of a batch of the row reader, valid until the next call. They may be constant.
