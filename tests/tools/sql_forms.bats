@@ -190,6 +190,22 @@ DELETE FROM r WHERE x IS NULL # only SELECT
 END
 }
 
+@test "many groups and rows of text and numbers come in the order that sort(1) gives" {
+    export LC_ALL=C
+    awk 'BEGIN { for (t = 1; t <= 900; t++)
+        printf "m s=\"%s%d\",v=%d.5,i=%di %d\n", t % 3 ? "" : t % 2 ? "long prefix " : "é",
+            t * 37 % 301, t * 53 % 211 - 99, t % 7 - 3, t }' | tsm-ingest -q -d data -b x
+    rows() { tsm-query -d data -b x -f csv --no-header --precision ns "SELECT $1"; }
+    rows 's, v, i FROM m' >all
+    [ "$(wc -l <all)" = 900 ]
+    rows 's, v, i FROM m ORDER BY s' | diff - <(sort -st, -k2,2 all)
+    rows 's, v, i FROM m ORDER BY v DESC' | diff - <(sort -st, -k3,3gr all)
+    rows 's, v, i FROM m ORDER BY i, s DESC' | diff - <(sort -st, -k4,4n -k2,2r all)
+    cut -d, -f2 all | sort -u >groups
+    rows 'count(v) FROM m GROUP BY s' | cut -d, -f1 | diff - groups
+    rows 'count(v) FROM m GROUP BY s ORDER BY time DESC' | cut -d, -f1 | tac | diff - groups
+}
+
 @test "too many groups are an error that says so" {
     seq 100000 | sed 's/.*/m v=&i &/' | tsm-ingest -q -d data -b x
     run -1 tsm-query -d data -b x --memory 16M 'SELECT count(v) FROM m GROUP BY v'

@@ -20,7 +20,8 @@ struct tsm_groups {
     size_t n, cap;
     struct tsm_group **of; /* per series of r->groups; NULL: it has no group yet */
     size_t nof;
-    uint32_t answer; /* of the last row */
+    uint32_t answer;        /* of the last row */
+    struct tsm_arena arena; /* has the groups; operators may add what lives as long */
 };
 
 /* Whether a row of this series begins a new answer, so that the present groups are complete. */
@@ -32,7 +33,8 @@ static inline bool tsm_groups_complete(const struct tsm_groups *g, uint32_t seri
 /* Finds the group of a series, or adds one. *fresh: the group is new. It then has `size` bytes
  * after struct tsm_group, all zero. */
 struct tsm_group *tsm_groups_get(struct tsm_groups *g, uint32_t series, size_t size, bool *fresh);
-void tsm_groups_sort(struct tsm_groups *g); /* sorts the groups in the order of the answer */
+/* Lists the groups in the order of the answer. The list is valid until they change. */
+struct tsm_group **tsm_groups_sorted(struct tsm_groups *g);
 /* Removes all groups. release() must free what their own structs hold. */
 void tsm_groups_drop(struct tsm_groups *g, void (*release)(void *ctx, struct tsm_group *group),
                      void *ctx);

@@ -4,6 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/abbreviated.h"
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "base/banned.h"
@@ -41,7 +42,13 @@ struct tsm_ranking {
     size_t n, cap, closed;
     struct row *probe; /* has only the keys, whose texts are borrowed */
     size_t bytes;
+    struct tsm_arena kept; /* has the rows, if all are needed */
 };
+
+static bool keeps_all(const struct tsm_ranking *s)
+{
+    return !s->most_rows && !s->most_series;
+}
 
 /* ---- order ----------------------------------------------------------------------------------- */
 
@@ -83,11 +90,23 @@ static int compare_arrivals(const void *x, const void *y)
     return COMPARE(a->arrival, b->arrival);
 }
 
-static int compare_rows(const void *x, const void *y, void *ranking)
+static int compare_rows(const void *x, const void *y, const void *ranking)
 {
     const struct tsm_ranking *s = ranking;
-    int c = compare_keys(s, s->c->nkeys, *(struct row *const *)x, *(struct row *const *)y);
-    return c ? c : s->reversed ? compare_arrivals(y, x) : compare_arrivals(x, y);
+    const struct row *a = x, *b = y;
+    int c = compare_keys(s, s->c->nkeys, a, b);
+    return c ? c : s->reversed ? COMPARE(b->arrival, a->arrival) : COMPARE(a->arrival, b->arrival);
+}
+
+static uint64_t abbreviate(const struct tsm_ranking *s, const struct row *row)
+{
+    const struct cell *key = row->cells;
+    if (!s->c->nkeys || key->null)
+        return UINT64_MAX;
+    uint64_t bits = key->type == TSM_STRING    ? tsm_abbreviate(key->v.s)
+                    : key->type == TSM_BOOLEAN ? key->v.b
+                                               : key->v.u;
+    return tsm_ranking_place(key->type, s->c->keys->descending, bits);
 }
 
 static int compare_series(const void *x, const void *y, void *ranking)
@@ -122,7 +141,7 @@ struct tsm_ranking *tsm_ranking_new(const struct tsm_run *r)
 
 static void drop_rows(struct tsm_ranking *s, struct tsm_ranked_series *x, uint64_t keep)
 {
-    while (x->n > keep) {
+    while (x->n > keep && !keeps_all(s)) {
         s->bytes -= x->rows[--x->n]->bytes;
         tsm_free(x->rows[x->n]);
     }
@@ -146,6 +165,7 @@ void tsm_ranking_free(struct tsm_ranking *s)
     drop_series(s, 0);
     tsm_free(s->series);
     tsm_free(s->probe);
+    tsm_arena_release(&s->kept);
     tsm_free(s);
 }
 
@@ -194,15 +214,27 @@ static struct cell cell_of(const struct tsm_cells *c, size_t row)
     return cell;
 }
 
+static void sort_rows(const struct tsm_ranking *s, struct row **rows, size_t n)
+{
+    struct tsm_abbreviated *all = tsm_realloc_array(NULL, n, sizeof *all);
+    for (size_t i = 0; i < n; i++)
+        all[i] = (struct tsm_abbreviated){abbreviate(s, rows[i]), .item = rows[i]};
+    tsm_abbreviated_sort(all, n, compare_rows, s);
+    for (size_t i = 0; i < n; i++)
+        rows[i] = all[i].item;
+    tsm_free(all);
+}
+
 static void cut_rows(struct tsm_ranking *s, struct tsm_ranked_series *x)
 {
-    qsort_r(x->rows, x->n, sizeof(struct row *), compare_rows, s);
+    if (x->n > 1)
+        sort_rows(s, x->rows, x->n);
     x->full = s->most_rows && x->n >= s->most_rows;
     if (x->full)
         drop_rows(s, x, s->most_rows);
 }
 
-static struct row *make_row(const struct tsm_ranking *s, const struct tsm_batch *b, size_t i)
+static struct row *make_row(struct tsm_ranking *s, const struct tsm_batch *b, size_t i)
 {
     size_t nkeys = s->c->nkeys, n = nkeys + s->ncolumns,
            bytes = sizeof(struct row) + n * sizeof(struct cell);
@@ -210,7 +242,7 @@ static struct row *make_row(const struct tsm_ranking *s, const struct tsm_batch 
         struct cell cell = c < nkeys ? s->probe->cells[c] : cell_of(&b->columns[c - nkeys], i);
         bytes += cell.type == TSM_STRING ? cell.v.s.n : 0;
     }
-    struct row *row = tsm_alloc(bytes);
+    struct row *row = keeps_all(s) ? tsm_arena_alloc(&s->kept, bytes) : tsm_alloc(bytes);
     char *text = (char *)(row->cells + n);
     *row = (struct row){s->probe->arrival, bytes + OVERHEAD, b->series ? b->series[i] : 0};
     for (size_t c = 0; c < n; c++) {
@@ -231,7 +263,7 @@ int tsm_ranking_add(struct tsm_ranking *s, struct tsm_ranked_series *to, const s
         key->null = key->null || (key->type == TSM_FLOAT && isnan(key->v.f));
     }
     s->probe->arrival++;
-    if (to->full && compare_rows(&s->probe, &to->rows[s->most_rows - 1], s) > 0)
+    if (to->full && compare_rows(s->probe, to->rows[s->most_rows - 1], s) > 0)
         return TSM_OK;
     to->rows = to->cap ? to->rows : tsm_alloc(sizeof(struct row *)); /* most series have one row */
     to->cap += !to->cap;

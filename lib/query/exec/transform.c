@@ -76,9 +76,9 @@ static int give_points(struct stream *k, struct group *g, struct tsm_err *err)
 static int end_answer(struct stream *k, struct tsm_err *err)
 {
     int code = TSM_OK;
-    tsm_groups_sort(&k->groups);
+    struct tsm_group **all = tsm_groups_sorted(&k->groups);
     for (size_t i = 0; i < k->groups.n && !code; i++) {
-        struct group *g = (struct group *)k->groups.all[i];
+        struct group *g = (struct group *)all[i];
         code = tsm_agg_chain_end(g->chain, err);
         if (!code)
             code = give_points(k, g, err);

@@ -450,7 +450,7 @@ static int compare_values(const struct listing *l, const struct tsm_str *x, cons
 struct arranging {
     const struct listing *l;
     struct tsm_unit from; /* has the arrays in the order of keys */
-    const struct tsm_ordered_series *order;
+    const struct tsm_abbreviated *order;
     size_t n;
 };
 
@@ -464,12 +464,12 @@ static int move_task(void *ctx, size_t task, unsigned thread, void **slot, struc
     size_t end = to.series == a->from.series ? 0 : task_end(task, a->n);
     (void)thread, (void)slot;
     for (size_t i = task * TASK_SERIES; i < end; i++) {
-        size_t soon = a->order[i + AHEAD < end ? i + AHEAD : i].series;
+        size_t soon = a->order[i + AHEAD < end ? i + AHEAD : i].number;
         __builtin_prefetch(a->from.series + soon);
         __builtin_prefetch(a->from.keys + soon * p->nfields);
         for (size_t t = 0; t < p->ntags; t += 3)
             __builtin_prefetch(a->from.values + soon * p->ntags + t);
-        copy_series(p, &to, i, &a->from, a->order[i].series);
+        copy_series(p, &to, i, &a->from, a->order[i].number);
         __builtin_prefetch(to.values[i * p->ntags + a->l->dimensions[0]].p);
     }
     return tsm_control_check(p->control, 0, err);
@@ -505,13 +505,13 @@ static int arrange(struct listing *l, struct tsm_unit *u)
         u->sets->to = (uint32_t)u->nseries;
         return TSM_OK;
     }
-    struct tsm_ordered_series *order = tsm_order_series(p, u, l->dimensions);
+    struct tsm_abbreviated *order = tsm_order_series(p, u, l->dimensions);
     size_t nsets = 0, n = u->nseries;
     struct arranging a = {l, *u, order, n};
     bool moves = n != u->choice->nseries;
     for (size_t i = 0; i < n; i++) {
         nsets += order[i].first;
-        moves |= order[i].series != i;
+        moves |= order[i].number != i;
     }
     u->sets = tsm_arena_alloc(&p->arena, nsets * sizeof *u->sets);
     int code = moves ? make_arrays(l, u, n) : TSM_OK;

@@ -100,8 +100,8 @@ bool tsm_agg_can_slice(const struct tsm_run *r, const struct tsm_agg_call *c);
 /* How many bytes reducing a value or point will need, besides the state. */
 size_t tsm_agg_reduction_bytes(const struct tsm_agg_call *c);
 
-/* An empty state for each call. The caller releases the states and frees the array. */
-struct tsm_agg_state *tsm_agg_states_new(const struct tsm_agg *a);
+/* Makes s an empty state for each call. The caller releases them. */
+void tsm_agg_states_init(const struct tsm_agg *a, struct tsm_agg_state *s);
 
 /* ---- where points come from ------------------------------------------------------------------ */
 

@@ -162,15 +162,13 @@ void tsm_agg_keep_all(struct tsm_agg_call *c)
     c->entered = false;
 }
 
-struct tsm_agg_state *tsm_agg_states_new(const struct tsm_agg *a)
+void tsm_agg_states_init(const struct tsm_agg *a, struct tsm_agg_state *s)
 {
-    struct tsm_agg_state *s = tsm_calloc(a->ncalls, sizeof *s);
     for (size_t i = 0; i < a->ncalls; i++) {
         const struct tsm_agg_call *c = &a->calls[i];
         s[i] = (struct tsm_agg_state){
             .fn = c->fn, .type = c->type, .values = c->method == TSM_AGG_VALUES, .timed = c->timed};
     }
-    return s;
 }
 
 void tsm_agg_release(struct tsm_agg *a)

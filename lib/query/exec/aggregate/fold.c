@@ -127,14 +127,18 @@ static struct group *group_of(struct aggregate *k, uint32_t series)
     struct group *g = (struct group *)tsm_groups_get(&k->groups, series, sizeof *g, &fresh);
     if (!fresh)
         return g;
-    g->sources = tsm_calloc(k->nsources, sizeof *g->sources);
-    for (size_t i = 0; i < k->nsources; i++)
-        g->sources[i].states = tsm_agg_states_new(&k->rows.agg);
+    struct tsm_arena *a = &k->groups.arena;
+    size_t ncalls = r->shape->ncalls;
+    g->sources = tsm_arena_calloc(a, k->nsources * sizeof *g->sources);
+    for (size_t i = 0; i < k->nsources; i++) {
+        g->sources[i].states = tsm_arena_alloc(a, ncalls * sizeof(struct tsm_agg_state));
+        tsm_agg_states_init(&k->rows.agg, g->sources[i].states);
+    }
     bool unmerged = r->subqueries && r->inner[0] && r->inner[0]->unmerged;
     if (tsm_strategy_note(r, TSM_USE_UNMERGED_SERIES, unmerged))
-        g->indexes = tsm_calloc(r->shape->ncalls, sizeof *g->indexes);
-    g->tallies = tsm_calloc(r->shape->ncalls, sizeof *g->tallies);
-    for (size_t c = 0; c < r->shape->ncalls; c++)
+        g->indexes = tsm_arena_calloc(a, ncalls * sizeof *g->indexes);
+    g->tallies = tsm_arena_calloc(a, ncalls * sizeof(struct tsm_agg_tally *));
+    for (size_t c = 0; c < ncalls; c++)
         if (k->rows.agg.calls[c].method == TSM_AGG_VALUES)
             g->tallies[c] = tsm_agg_tally_new(r, &k->rows.agg.calls[c], series);
     return g;
@@ -149,17 +153,13 @@ static void release_group(void *ctx, struct tsm_group *group)
         for (size_t c = 0; c < k->r->shape->ncalls; c++)
             tsm_agg_state_release(&from->states[c]);
         tsm_agg_beside_release(&from->beside, k->r->shape);
-        tsm_free(from->states);
         tsm_arena_release(&from->text);
     }
     for (size_t c = 0; c < k->r->shape->ncalls; c++)
         tsm_agg_tally_free(g->tallies[c]);
     for (size_t c = 0; g->indexes && c < k->r->shape->ncalls; c++)
         tsm_free(g->indexes[c].slots);
-    tsm_free(g->indexes);
-    tsm_free(g->tallies);
     tsm_free(g->means);
-    tsm_free(g->sources);
 }
 
 static void drop_groups(struct aggregate *k)
@@ -208,14 +208,33 @@ static int give_groups(struct aggregate *k, struct tsm_group *const *all, size_t
     return code;
 }
 
+/* Sorted groups lie all over memory. Each of these steps needs what the one before has fetched. */
+static void prefetch_groups(const struct aggregate *k, struct tsm_group *const *next, size_t n)
+{
+    enum { NEAR = 5, MIDDLE = 10, FAR = 15 };
+    if (n <= FAR)
+        return;
+    const struct group *g = (const struct group *)next[FAR];
+    __builtin_prefetch(g);
+    __builtin_prefetch(g + 1);
+    g = (const struct group *)next[MIDDLE];
+    __builtin_prefetch(&k->r->groups.all[g->base.series]);
+    __builtin_prefetch(g->sources);
+    __builtin_prefetch(g->sources + 1); /* the states follow */
+    g = (const struct group *)next[NEAR];
+    __builtin_prefetch(g->base.head.tags->value.p);
+    __builtin_prefetch(g->sources->states->t);
+    __builtin_prefetch(g->sources->states->p);
+}
+
 /* There are several answers only if the input is unsorted. */
 static int give_answers(struct aggregate *k, struct tsm_err *err)
 {
     const struct tsm_table_series *series = k->r->groups.all;
-    struct tsm_group **all = k->groups.all;
+    struct tsm_group **all = tsm_groups_sorted(&k->groups);
     int code = TSM_OK;
-    tsm_groups_sort(&k->groups);
     for (size_t i = 0, end = 0; i < k->groups.n && !code; i = end) {
+        prefetch_groups(k, all + i, k->groups.n - i);
         while (end < k->groups.n && series[all[end]->series].outer == series[all[i]->series].outer)
             end++;
         code = give_groups(k, all + i, end - i, err);

@@ -52,10 +52,12 @@ uint32_t tsm_series_number(struct tsm_series_table *t, struct tsm_str name,
         struct tsm_str *copy = tsm_arena_alloc(&t->keys, (t->ndims + 1) * sizeof *copy);
         for (size_t i = 0; i < t->ndims; i++)
             copy[i] = tsm_arena_str(&t->keys, values[i]);
-        s->name = tsm_arena_str(&t->keys, name);
+        s->name = at && tsm_str_eq(s[-1].name, name) ? s[-1].name : tsm_arena_str(&t->keys, name);
         s->values = copy;
-        s->outer = number_of(&t->keys, &t->outers, make_key(&key, name, values, t->ndims, t->outer),
-                             t->nouters);
+        s->outer = at;
+        if (t->outer && memchr(t->outer, false, t->ndims)) /* else each series is an answer */
+            s->outer = number_of(&t->keys, &t->outers,
+                                 make_key(&key, name, values, t->ndims, t->outer), t->nouters);
         t->nouters += s->outer == t->nouters;
     }
     tsm_buf_release(&key);

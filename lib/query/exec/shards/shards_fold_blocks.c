@@ -725,7 +725,8 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
     size_t m = tsm_agg_member_of(w, from);
     task->first_member = m;
     task->nmembers = tsm_agg_member_of(w, to - 1) - m + 1;
-    task->states = tsm_agg_states_new(a);
+    task->states = tsm_calloc(a->ncalls, sizeof *task->states);
+    tsm_agg_states_init(a, task->states);
     task->ends = tsm_realloc_array(NULL, (to - from) * a->ncalls, sizeof *task->ends);
     if (w->nwindows != SIZE_MAX)
         task->dense = tsm_calloc(task->nmembers * a->ncalls, sizeof *task->dense);
