@@ -59,12 +59,28 @@ static void run_connection(struct tsm_loop *loop, struct tsm_connection *c)
         loop->expire_at = c->deadline;
 }
 
+static void watch_connection(struct tsm_loop *loop, struct tsm_connection *c)
+{
+    int fd = c->transport.fd;
+    if (!loop->listener->local)
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    LIST_INSERT_HEAD(&loop->connections, c, of_loop);
+    loop->open++;
+    struct epoll_event e = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, .data.ptr = c};
+    if (epoll_ctl(loop->epoll, EPOLL_CTL_ADD, fd, &e) != 0) /* its first event comes at once */
+        close_connection(loop, c);
+}
+
+/* A connection that is in the queue without being suspended has been adopted. */
 static void run_resumed(struct tsm_loop *loop, struct tsm_wakeup *list)
 {
     while (list) {
         struct tsm_connection *c = (struct tsm_connection *)list;
         list = list->next;
-        run_connection(loop, c);
+        if (c->suspended)
+            run_connection(loop, c);
+        else
+            watch_connection(loop, c);
     }
 }
 
@@ -87,16 +103,20 @@ static void expire(struct tsm_loop *loop, int64_t now)
 /* Without memory the socket is closed, which tells the client. */
 static void add_connection(struct tsm_loop *loop, int fd, const union tsm_http_peer *peer)
 {
-    if (!loop->listener->local)
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     struct tsm_connection *c = tsm_connection_new(loop->listener, &loop->wakeups, fd, peer);
-    if (!c)
-        return;
-    LIST_INSERT_HEAD(&loop->connections, c, of_loop);
-    loop->open++;
-    struct epoll_event e = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, .data.ptr = c};
-    if (epoll_ctl(loop->epoll, EPOLL_CTL_ADD, fd, &e) != 0) /* its first event comes at once */
-        close_connection(loop, c);
+    if (c)
+        watch_connection(loop, c);
+}
+
+void tsm_loops_adopt(struct tsm_listener *l, struct tsm_transport *t, struct tsm_buf *input)
+{
+    union tsm_http_peer peer = {0};
+    (void)getpeername(t->fd, &peer.any, &(socklen_t){sizeof peer}); /* it may have left */
+    struct tsm_connection *c = tsm_connection_new(l, &l->loops->wakeups, t->fd, &peer);
+    tsm_transport_move(&c->transport, t);
+    c->input = *input;
+    *input = (struct tsm_buf){0};
+    tsm_wakeups_add(&c->wakeup);
 }
 
 static void accept_some(struct tsm_loop *loop, int listening)

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "http/handed.h"
 #include "http/impl.h"
 #include "http/listen.h"
 #include "http/loop.h"
@@ -86,6 +87,16 @@ static int start_listener(struct tsm_http *s, const struct tsm_http_options *opt
     l->next = s->listeners;
     s->listeners = l;
     return TSM_OK;
+}
+
+int tsm_http_expect(struct tsm_http *s, struct tsm_err *err)
+{
+    return start_listener(s, &s->settings->opt, &(struct tsm_sockets){0}, false, err);
+}
+
+void tsm_http_adopt(struct tsm_http *s, struct tsm_transport *t, struct tsm_buf *input)
+{
+    tsm_loops_adopt(s->listeners, t, input);
 }
 
 /* ---- threads --------------------------------------------------------------------------------- */

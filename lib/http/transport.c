@@ -83,6 +83,20 @@ bool tsm_transport_secure(struct tsm_transport *t, SSL *tls, const BIO_METHOD *m
     return true;
 }
 
+void tsm_transport_move(struct tsm_transport *to, struct tsm_transport *from)
+{
+    *to = *from;
+    *from = (struct tsm_transport){.fd = -1};
+    if (to->tls)
+        BIO_set_data(SSL_get_rbio(to->tls), to);
+}
+
+bool tsm_transport_failed_handshake(const struct tsm_transport *t)
+{
+    return t->tls_failed && BIO_number_read(SSL_get_rbio(t->tls)) &&
+           !SSL_get_peer_finished(t->tls, &(char){0}, 1);
+}
+
 /* Turns the result of a call of OpenSSL into ours. The thread's errors were cleared before it. */
 static ssize_t tls_result(struct tsm_transport *t, int result)
 {

@@ -13,7 +13,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* It must not be moved while it has a TLS session. */
+/* While it has a TLS session, only tsm_transport_move() may move it. */
 struct tsm_transport {
     int fd;
     SSL *tls;           /* NULL without TLS */
@@ -30,6 +30,9 @@ BIO_METHOD *tsm_transport_method(void);
 /* Makes the transport the server's end of this session, and takes the session over. The first reads
  * do the handshake. Returns false without memory. */
 bool tsm_transport_secure(struct tsm_transport *t, SSL *tls, const BIO_METHOD *method);
+void tsm_transport_move(struct tsm_transport *to, struct tsm_transport *from); /* from->fd: -1 */
+/* Whether the client has sent bytes, and they were no TLS handshake that succeeds. */
+bool tsm_transport_failed_handshake(const struct tsm_transport *t);
 
 /* Returns the number of bytes, 0 at the end of the input or after a failure, or WAITS. */
 ssize_t tsm_transport_read(struct tsm_transport *t, void *p, size_t n);
