@@ -353,20 +353,6 @@ static int read_file(const char *path, struct tsm_buf *out, struct tsm_err *err)
     return out->len > FILE_MAX ? tsm_err_set(err, TSM_EUSAGE, "%s: larger than 1 MiB", path) : rc;
 }
 
-static struct tsm_str in_utf8(struct tsm_str text, struct tsm_buf *room)
-{
-    struct tsm_recoder recoder = {0};
-    /* Like influxd, this follows a byte order mark. */
-    const bool wide = tsm_str_starts(text, TSM_STR("\xff\xfe")) ||
-                      tsm_str_starts(text, TSM_STR("\xfe\xff"));
-    if (wide && tsm_recoder_open(&recoder, "UTF-16")) {
-        tsm_recode(&recoder, text, true, room);
-        text = tsm_buf_view(room);
-    }
-    tsm_recoder_release(&recoder);
-    return tsm_str_starts(text, TSM_STR("\xef\xbb\xbf")) ? tsm_str(text.p + 3, text.n - 3) : text;
-}
-
 int tsm_influx_conf_read(const char *path, struct tsm_influx_conf *c, struct tsm_err *err)
 {
     *c = (struct tsm_influx_conf){.path = path};
@@ -375,7 +361,8 @@ int tsm_influx_conf_read(const char *path, struct tsm_influx_conf *c, struct tsm
     const struct tsm_toml *root = NULL;
     int rc = read_file(path, &bytes, err);
     if (rc == TSM_OK)
-        rc = tsm_toml_parse(in_utf8(tsm_buf_view(&bytes), &recoded), path, r.a, &root, err);
+        rc = tsm_toml_parse(tsm_recode_marked(tsm_buf_view(&bytes), &recoded), path, r.a, &root,
+                            err);
     c->empty = rc == TSM_OK && !root->first;
     for (const struct tsm_influx_section *s = tsm_influx_sections; s->name && rc == TSM_OK; s++)
         rc = read_section(&r, s, root);

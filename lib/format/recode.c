@@ -68,3 +68,16 @@ void tsm_recoder_release(struct tsm_recoder *r)
     tsm_buf_release(&r->rest);
     r->open = false;
 }
+
+struct tsm_str tsm_recode_marked(struct tsm_str text, struct tsm_buf *room)
+{
+    struct tsm_recoder recoder = {0};
+    const bool wide = tsm_str_starts(text, TSM_STR("\xff\xfe")) ||
+                      tsm_str_starts(text, TSM_STR("\xfe\xff"));
+    if (wide && tsm_recoder_open(&recoder, "UTF-16")) {
+        tsm_recode(&recoder, text, true, room);
+        text = tsm_buf_view(room);
+    }
+    tsm_recoder_release(&recoder);
+    return tsm_str_starts(text, TSM_STR("\xef\xbb\xbf")) ? tsm_str(text.p + 3, text.n - 3) : text;
+}

@@ -22,4 +22,8 @@ bool tsm_recoder_open(struct tsm_recoder *r, const char *encoding);
 void tsm_recode(struct tsm_recoder *r, struct tsm_str text, bool last, struct tsm_buf *out);
 void tsm_recoder_release(struct tsm_recoder *r);
 
+/* Returns a whole file in UTF-8 and without its byte order mark. If that mark says UTF-16, the
+ * result is in `room`; otherwise it is a part of the text. */
+struct tsm_str tsm_recode_marked(struct tsm_str text, struct tsm_buf *room);
+
 #endif
