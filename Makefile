@@ -303,6 +303,7 @@ DEBIAN_ROOTFS = binutils ca-certificates curl influxdb influxdb-client less mawk
 # Only the last release, which the upgrade tests build, needs these.
 DEBIAN_RELEASES = libmicrohttpd-dev libgnutls28-dev libpcre2-dev
 DEBIAN_TEST = $(DEBIAN_CHECK) $(DEBIAN_RELEASES) ccache clang lld libclang-rt-dev python3-influxdb python3-pandas postgresql prometheus nginx-light \
+	collectd-core \
 	mosquitto mosquitto-clients strace iproute2 iptables chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS) \
 	$(DEBIAN_ROOTFS) buildah umoci bubblewrap iproute2 python3-yaml $(DEBIAN_COMPOSE)
 # Chromium depends on a session bus. apt's first choice brings the system bus, which cannot be disabled.

@@ -159,7 +159,8 @@ start_server() {
     local ports=(--bind none --backup-bind none)
     [ ${#scripts[@]} = 0 ] || ports=(--bind 127.0.0.1:8086 --backup-bind 127.0.0.1:8088)
     "${command[@]}" "${ports[@]}" --quiet --socket yes --tls-certificate '' \
-        --tls-key '' --no-tls --udp-bind none --graphite-bind none &
+        --tls-key '' --no-tls --udp-bind none --graphite-bind none --collectd-bind none \
+        --opentsdb-bind none &
     server=$!
     until env -i /usr/bin/tsm-cluster -d "$directory" --timeout 1s wait &>/dev/null; do
         kill -0 "$server" 2>/dev/null || die "the server did not start"

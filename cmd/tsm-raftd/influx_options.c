@@ -101,8 +101,6 @@ static void apply(struct mapper *m, const struct tsm_influx_table *t,
     bool matters = !tsm_influx_is_default(s) && (is_enabled(t) || !strcmp(k->name, "enabled"));
     if (k->use == TSM_INFLUX_WARNS && matters)
         warn(m, s, k->advice);
-    if (k->use == TSM_INFLUX_STOPS && matters)
-        stop(m, s, k->advice);
     if (k->use != TSM_INFLUX_MAPS || t->section->repeated)
         return;
     if (k->type == TSM_INFLUX_INT || k->type == TSM_INFLUX_DURATION)
@@ -267,7 +265,8 @@ static void map_tls(struct mapper *m)
     const struct tsm_influx_setting *ciphers = get(m, "tls", "ciphers");
     if (*least->text)
         set(m, least, tls_version(least->text));
-    if (!*text_of(m, "tls-certificate"))
+    const char *others = text_of(m, "opentsdb-tls-certificate");
+    if (!*text_of(m, "tls-certificate") && !others[strspn(others, "\n")])
         return;
     if (*most->text && strcmp(tls_version(most->text), "1.3") != 0)
         warn(m, most, "TLS 1.3 is offered too");
@@ -288,10 +287,14 @@ static const struct tsm_influx_table *next_listener(const struct tsm_influx_tabl
     return t;
 }
 
-static const char *listener_text(struct mapper *m, const struct tsm_influx_setting *s)
+static const char *listener_text(struct mapper *m, const struct tsm_influx_table *t,
+                                 const struct tsm_influx_setting *s)
 {
     const char *text = *s->text ? s->text : s->key->initial;
     struct tsm_address address;
+    if (tsm_is_word("certificate private-key", s->key->name) &&
+        !tsm_influx_setting(t, "tls-enabled")->number)
+        return "";
     if (strcmp(s->key->name, "bind-address") == 0 &&
         (strchr(text, ',') || !tsm_address_parse(text, &address)))
         stop(m, s, "expected an address, as HOST:PORT or :PORT");
@@ -318,7 +321,7 @@ static void map_listener_key(struct mapper *m, const struct tsm_influx_table *fi
          t = next_listener(t->next, t->section), number++) {
         const struct tsm_influx_setting *s = &t->settings[key];
         if (s->key->type != TSM_INFLUX_LIST)
-            add_line(m, s, listener_text(m, s), &lines);
+            add_line(m, s, listener_text(m, t, s), &lines);
         for (const struct tsm_influx_text *i = s->items; i; i = i->next)
             add_line(m, s,
                      several || *i->text == '['
@@ -331,11 +334,22 @@ static void map_listener_key(struct mapper *m, const struct tsm_influx_table *fi
     tsm_buf_release(&lines);
 }
 
+static void warn_if_exposed(const struct mapper *m, const struct tsm_influx_table *t)
+{
+    const struct tsm_influx_setting *tls = tsm_influx_setting(t, "tls-enabled");
+    const struct tsm_influx_setting *level = tsm_influx_setting(t, "security-level");
+    if (tls && tls->number && !*text_of(m, tls->key->option))
+        warn_overridden(m, tls, tls->key->option);
+    if (level && tsm_is_word("sign encrypt", level->text) &&
+        strcmp(text_of(m, level->key->option), "none") == 0)
+        warn_overridden(m, level, level->key->option);
+}
+
 static void map_listeners(struct mapper *m, const struct tsm_influx_section *section)
 {
     const struct tsm_influx_table *first = next_listener(m->c->tables, section);
     const struct tsm_influx_setting *on = first ? tsm_influx_setting(first, "enabled") : NULL;
-    if (!on || !on->key->option)
+    if (!on)
         return;
     const char *bind = on->key->option;
     /* Nothing says which of several sections an address of our own option stands for. */
@@ -347,6 +361,8 @@ static void map_listeners(struct mapper *m, const struct tsm_influx_section *sec
     for (size_t i = 0; i < section->nkeys; i++)
         if (section->keys[i].use == TSM_INFLUX_MAPS && !is_given(m, section->keys[i].option))
             map_listener_key(m, first, i);
+    for (const struct tsm_influx_table *t = first; t; t = next_listener(t->next, section))
+        warn_if_exposed(m, t);
 }
 
 static void map_services(struct mapper *m)
@@ -362,10 +378,10 @@ static void map_services(struct mapper *m)
     map_http(m);
     map_auth(m);
     map_certificate(m);
-    map_tls(m);
     for (const struct tsm_influx_section *s = tsm_influx_sections; s->name; s++)
         if (s->repeated)
             map_listeners(m, s);
+    map_tls(m);
 }
 
 bool tsm_influx_options_set(const struct tsm_program *p, struct tsm_influx_conf *c, bool serving)

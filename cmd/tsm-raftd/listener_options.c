@@ -27,9 +27,9 @@ static struct items split(const char *text, const char *separators, struct tsm_a
     return v;
 }
 
-/* Reads the options of one family. */
+/* Reads the options of one kind. */
 struct reader {
-    const char *family; /* "udp" */
+    enum tsm_inlet_kind kind;
     const struct listener_options *o;
     struct tsm_arena *a;
     size_t i, n;       /* this listener, and how many there are */
@@ -39,7 +39,8 @@ struct reader {
 static void refuse(struct reader *r, const char *option, const char *cause)
 {
     if (!r->fault)
-        r->fault = tsm_arena_printf(r->a, "option --%s-%s: %s", r->family, option, cause);
+        r->fault = tsm_arena_printf(r->a, "option --%s-%s: %s", tsm_inlet_traits(r->kind)->name,
+                                    option, cause);
 }
 
 /* With one listener the last value wins, as for any option. */
@@ -100,8 +101,37 @@ static void complete_graphite(struct reader *r, struct tsm_inlet_listener *l)
     add_items(r, "tag", r->o->tags, g, tsm_graphite_add_tag);
     add_items(r, "template", r->o->templates, g, tsm_graphite_add_template);
     l->graphite = g;
-    l->unit = 1;
-    l->max_connections = (size_t)r->o->max_connections;
+}
+
+static void complete_collectd(struct reader *r, struct tsm_inlet_listener *l)
+{
+    struct tsm_collectd_setup *s = l->collectd = tsm_arena_calloc(r->a, sizeof *s);
+    const char *level = value_of(r, "security-level", r->o->security_level);
+    const char *form = value_of(r, "parse-multivalue-plugin", r->o->multivalue);
+    s->typesdb = value_of(r, "typesdb", r->o->typesdb);
+    s->auth_file = value_of(r, "auth-file", r->o->auth_file);
+    if (strcmp(level, "sign") == 0)
+        s->decoder.level = TSM_COLLECTD_SIGN;
+    else if (strcmp(level, "encrypt") == 0)
+        s->decoder.level = TSM_COLLECTD_ENCRYPT;
+    else if (strcmp(level, "none") != 0)
+        refuse(r, "security-level",
+               tsm_arena_printf(r->a, "'%s' is not one of: none sign encrypt", level));
+    s->decoder.join = strcmp(form, "join") == 0;
+    if (!s->decoder.join && strcmp(form, "split") != 0)
+        refuse(r, "parse-multivalue-plugin",
+               tsm_arena_printf(r->a, "'%s' is not one of: split join", form));
+}
+
+static void complete_opentsdb(struct reader *r, struct tsm_inlet_listener *l)
+{
+    const char *certificate = value_of(r, "tls-certificate", r->o->tls_certificate);
+    const char *key = value_of(r, "tls-key", r->o->tls_key);
+    l->tcp = true;
+    l->tls_certificate = *certificate ? certificate : NULL;
+    l->tls_key = *key ? key : NULL;
+    if (*key && !*certificate)
+        refuse(r, "tls-key", "it needs --opentsdb-tls-certificate");
 }
 
 static void read_addresses(struct reader *r, struct tsm_inlet_listener *all)
@@ -123,31 +153,39 @@ static void read_addresses(struct reader *r, struct tsm_inlet_listener *all)
     }
 }
 
-static const char *read_family(struct reader r,
-                               void (*complete)(struct reader *, struct tsm_inlet_listener *),
-                               struct tsm_listeners_options *out)
+static const char *read_kind(struct reader r, struct tsm_listeners_options *out)
 {
+    static void (*const complete[TSM_INLET_KINDS])(struct reader *, struct tsm_inlet_listener *) = {
+        [TSM_INLET_UDP] = complete_udp,
+        [TSM_INLET_GRAPHITE] = complete_graphite,
+        [TSM_INLET_COLLECTD] = complete_collectd,
+        [TSM_INLET_OPENTSDB] = complete_opentsdb,
+    };
     read_addresses(&r, out->listeners + out->n);
     for (; r.i < r.n; r.i++) {
         struct tsm_inlet_listener *l = &out->listeners[out->n++];
+        l->kind = r.kind;
+        l->unit = 1;
+        l->max_connections = (size_t)r.o->max_connections;
         l->database = value_of(&r, "database", r.o->database);
         l->rp = value_of(&r, "retention-policy", r.o->rp);
         if (!*l->database)
             refuse(&r, "database", tsm_arena_printf(r.a, "the name for %s is empty", l->bind));
-        complete(&r, l);
+        complete[r.kind](&r, l);
     }
     return r.fault;
 }
 
-const char *listener_options_read(const struct listener_options *udp,
-                                  const struct listener_options *graphite, struct tsm_arena *a,
-                                  struct tsm_listeners_options *out)
+const char *listener_options_read(const struct listener_options all[TSM_INLET_KINDS],
+                                  struct tsm_arena *a, struct tsm_listeners_options *out)
 {
-    size_t most = split(udp->bind, "\n,", a).n + split(graphite->bind, "\n,", a).n;
+    const char *fault = NULL;
+    size_t most = 0;
+    for (size_t i = 0; i < TSM_INLET_KINDS; i++)
+        most += split(all[i].bind, "\n,", a).n;
     out->listeners = tsm_arena_calloc(a, most * sizeof *out->listeners);
     out->n = 0;
-    const char *fault = read_family((struct reader){"udp", udp, .a = a}, complete_udp, out);
-    return fault
-               ? fault
-               : read_family((struct reader){"graphite", graphite, .a = a}, complete_graphite, out);
+    for (enum tsm_inlet_kind kind = 0; kind < TSM_INLET_KINDS && !fault; kind++)
+        fault = read_kind((struct reader){kind, &all[kind], .a = a}, out);
+    return fault;
 }

@@ -440,8 +440,11 @@ static struct tsm_backup *start_backup(struct tsm_service *service, const struct
 static int start_listeners(const struct tsm_service *service, struct tsm_arena *texts,
                            struct tsm_err *err)
 {
-    struct tsm_listeners_options o = {.service = service, .log = log_line};
-    (void)listener_options_read(&opt.udp, &opt.graphite, texts, &o); /* they have been checked */
+    struct tsm_listeners_options o = {.service = service,
+                                      .max_body = opt.max_body,
+                                      .tls_min_version = opt.tls_min_version,
+                                      .log = log_line};
+    (void)listener_options_read(opt.listeners, texts, &o); /* they have been checked */
     return tsm_listeners_start(&o, &listeners, err);
 }
 

@@ -26,7 +26,7 @@ struct values {
     bool print_config;
     const char *index_version;
     struct tsm_reserve reserve;
-    struct listener_options udp, graphite;
+    struct listener_options listeners[TSM_INLET_KINDS];
 };
 
 /* The current options; only for the main thread, as a reload changes them. */

@@ -14,7 +14,6 @@
 #define MAPS(name, type, initial, option) KEY(name, MAPS, type, initial, option, NULL)
 #define RULE(name, type, initial, option) KEY(name, RULE, type, initial, option, NULL)
 #define WARNS(name, type, initial, advice) KEY(name, WARNS, type, initial, NULL, advice)
-#define STOPS(name, type, initial, advice) KEY(name, STOPS, type, initial, NULL, advice)
 
 static const struct tsm_influx_key top[] = {
     MAPS("bind-address", TEXT, "127.0.0.1:8088", "backup-bind"),
@@ -198,33 +197,29 @@ static const struct tsm_influx_key graphite[] = {
 };
 
 static const struct tsm_influx_key collectd[] = {
-    STOPS("enabled", BOOL, "false",
-          "there is no collectd input; let Telegraf's socket_listener receive these points, and "
-          "set this to false"),
-    TUNES("bind-address"),
-    TUNES("database"),
-    TUNES("retention-policy"),
+    RULE("enabled", BOOL, "false", "collectd-bind"),
+    MAPS("bind-address", TEXT, ":25826", "collectd-bind"),
+    MAPS("database", TEXT, "collectd", "collectd-database"),
+    MAPS("retention-policy", TEXT, "", "collectd-retention-policy"),
+    MAPS("typesdb", TEXT, "/usr/share/collectd/types.db", "collectd-typesdb"),
+    MAPS("security-level", TEXT, "none", "collectd-security-level"),
+    MAPS("auth-file", TEXT, "/etc/collectd/auth_file", "collectd-auth-file"),
+    MAPS("parse-multivalue-plugin", TEXT, "split", "collectd-parse-multivalue-plugin"),
     TUNES("batch-size"),
     TUNES("batch-pending"),
     TUNES("batch-timeout"),
     TUNES("read-buffer"),
-    TUNES("typesdb"),
-    TUNES("security-level"),
-    TUNES("auth-file"),
-    TUNES("parse-multivalue-plugin"),
 };
 
 static const struct tsm_influx_key opentsdb[] = {
-    STOPS("enabled", BOOL, "false",
-          "there is no OpenTSDB input; let Telegraf's socket_listener receive these points, and "
-          "set this to false"),
-    TUNES("bind-address"),
-    TUNES("database"),
-    TUNES("retention-policy"),
+    RULE("enabled", BOOL, "false", "opentsdb-bind"),
+    MAPS("bind-address", TEXT, ":4242", "opentsdb-bind"),
+    MAPS("database", TEXT, "opentsdb", "opentsdb-database"),
+    MAPS("retention-policy", TEXT, "", "opentsdb-retention-policy"),
+    RULE("tls-enabled", BOOL, "false", "opentsdb-tls-certificate"),
+    MAPS("certificate", TEXT, "/etc/ssl/influxdb.pem", "opentsdb-tls-certificate"),
+    MAPS("private-key", TEXT, "", "opentsdb-tls-key"),
     TUNES("consistency-level"),
-    TUNES("tls-enabled"),
-    TUNES("certificate"),
-    TUNES("private-key"),
     TUNES("insecure-certificate"),
     TUNES("batch-size"),
     TUNES("batch-pending"),

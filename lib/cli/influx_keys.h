@@ -23,9 +23,7 @@ enum tsm_influx_use {
     TSM_INFLUX_TUNES, /* the key only tunes influxd, and is ignored silently */
     TSM_INFLUX_MAPS,  /* the key's value becomes the value of an option */
     TSM_INFLUX_RULE,  /* the effect depends on other keys: see tsm-raftd's influx_options.c */
-    /* In an enabled section, a non-default value causes a warning, or prevents the start. */
-    TSM_INFLUX_WARNS,
-    TSM_INFLUX_STOPS,
+    TSM_INFLUX_WARNS, /* in an enabled section, a non-default value causes a warning */
 };
 
 /* An element of a linked list of strings. */
@@ -40,7 +38,7 @@ struct tsm_influx_key {
     enum tsm_influx_type type;
     const char *initial; /* influxd's default, in the syntax of an environment variable */
     const char *option;  /* the equivalent tsm-raftd option (the nearest, if ignored), or NULL */
-    const char *advice;  /* the message if the key causes a warning or prevents the start */
+    const char *advice;  /* the message if the key causes a warning */
 };
 
 struct tsm_influx_section {

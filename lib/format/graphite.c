@@ -2,16 +2,13 @@
 #include "format/graphite.h"
 
 #include <math.h>
-#include <strings.h>
 
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
-#include "base/utf8.h"
-#include "format/line_fit.h"
 #include "base/banned.h"
 
-enum { WORDS_MOST = 3, SHOWN_MOST = 80 /* bytes of a line in a message */ };
+enum { WORDS_MOST = 3 };
 
 #define FIRST_SECOND (-2147558400LL) /* 1901-12-13 */
 #define LAST_SECOND 2147472000LL     /* 2038-01-19 */
@@ -45,44 +42,14 @@ struct tsm_graphite {
 
 /* ---- words and parts ------------------------------------------------------------------------- */
 
-/* The length of the white space of Unicode that s begins with, or 0. */
-static size_t blank_length(struct tsm_str s)
-{
-    static const char *const wide[] = {"\xc2\x85", "\u00a0", "\u1680", "\u2000", "\u2001",
-                                       "\u2002",   "\u2003", "\u2004", "\u2005", "\u2006",
-                                       "\u2007",   "\u2008", "\u2009", "\u200a", "\u2028",
-                                       "\u2029",   "\u202f", "\u205f", "\u3000"};
-    if ((uint8_t)*s.p < (uint8_t)*wide[0])
-        return *s.p == ' ' || (*s.p >= '\t' && *s.p <= '\r');
-    for (size_t i = 0; i < sizeof wide / sizeof *wide; i++)
-        if (tsm_str_starts(s, tsm_str_of(wide[i])))
-            return strlen(wide[i]);
-    return 0;
-}
-
 /* Counts all words, and gives the first ones. */
 static size_t split_words(struct tsm_str s, struct tsm_str words[WORDS_MOST])
 {
     size_t n = 0;
-    for (size_t i = 0, from = 0; i <= s.n;) {
-        size_t blank = i < s.n ? blank_length(tsm_str(s.p + i, s.n - i)) : 1;
-        if (blank && i > from && n++ < WORDS_MOST)
-            words[n - 1] = tsm_str(s.p + from, i - from);
-        i += blank ? blank : 1;
-        from = blank ? i : from;
-    }
+    for (struct tsm_str word; tsm_next_word(&s, &word); n++)
+        if (n < WORDS_MOST)
+            words[n] = word;
     return n;
-}
-
-/* Parts may be empty. After the last one rest->p is NULL. */
-static bool next_part(struct tsm_str *rest, char mark, struct tsm_str *part)
-{
-    if (!rest->p)
-        return false;
-    const char *end = memchr(rest->p, mark, rest->n);
-    *part = end ? tsm_str(rest->p, (size_t)(end - rest->p)) : *rest;
-    *rest = end ? tsm_str(end + 1, rest->n - part->n - 1) : tsm_str(NULL, 0);
-    return true;
 }
 
 static bool is(struct tsm_str s, const char *word)
@@ -97,20 +64,10 @@ static bool has_byte(struct tsm_str s, char c)
 
 static bool has_part(struct tsm_str pattern, const char *word)
 {
-    for (struct tsm_str part; next_part(&pattern, '.', &part);)
+    for (struct tsm_str part; tsm_next_part(&pattern, '.', &part);)
         if (is(part, word))
             return true;
     return false;
-}
-
-static int refuse(struct tsm_str text, const char *cause, int code, struct tsm_err *err)
-{
-    struct tsm_buf shown = {0};
-    tsm_utf8_quote(&shown, tsm_str(text.p, text.n < SHOWN_MOST ? text.n : SHOWN_MOST));
-    tsm_err_set(err, code, "%s%s: %s", tsm_buf_cstr(&shown), text.n > SHOWN_MOST ? "..." : "",
-                cause);
-    tsm_buf_release(&shown);
-    return code;
 }
 
 /* ---- templates; a function that returns a text returns what is wrong, or NULL ---------------- */
@@ -126,10 +83,10 @@ static struct node *child_of(const struct node *parent, struct tsm_str part)
 static const char *add_filter(struct tsm_graphite *g, struct tsm_str filter, const struct rule *r)
 {
     struct node *at = &g->root;
-    for (struct tsm_str rest = filter, part; next_part(&rest, '.', &part);)
+    for (struct tsm_str rest = filter, part; tsm_next_part(&rest, '.', &part);)
         if (!part.n || (part.n > 1 && has_byte(part, '*')))
             return "each part of a filter is a name or *";
-    for (struct tsm_str part; next_part(&filter, '.', &part); at = child_of(at, part)) {
+    for (struct tsm_str part; tsm_next_part(&filter, '.', &part); at = child_of(at, part)) {
         if (child_of(at, part))
             continue;
         struct node *n = tsm_arena_alloc(g->arena, sizeof *n);
@@ -148,7 +105,7 @@ static const char *add_filter(struct tsm_graphite *g, struct tsm_str filter, con
 static const struct rule *find_rule(const struct tsm_graphite *g, struct tsm_str path)
 {
     const struct node *at = &g->root;
-    for (struct tsm_str part; next_part(&path, '.', &part);) {
+    for (struct tsm_str part; tsm_next_part(&path, '.', &part);) {
         const struct node *n = child_of(at, part);
         n = n ? n : child_of(at, TSM_STR("*"));
         if (!n)
@@ -161,7 +118,7 @@ static const struct rule *find_rule(const struct tsm_graphite *g, struct tsm_str
 static const char *push_tag(const struct fixed_tag **list, struct tsm_str text, struct tsm_arena *a)
 {
     struct tsm_str key;
-    if (!next_part(&text, '=', &key) || !key.n || !text.n || has_byte(text, '='))
+    if (!tsm_next_part(&text, '=', &key) || !key.n || !text.n || has_byte(text, '='))
         return "a tag is NAME=VALUE";
     struct fixed_tag *t = tsm_arena_alloc(a, sizeof *t);
     *t = (struct fixed_tag){{key, text}, *list};
@@ -183,7 +140,7 @@ static const char *add_rule(struct tsm_graphite *g, struct tsm_str text)
     r->two_rests = has_part(r->pattern, "measurement*") && has_part(r->pattern, "field*");
     struct tsm_str tags = words[filtered || n == WORDS_MOST ? 2 : 1];
     const char *fault = NULL;
-    for (struct tsm_str tag; !fault && next_part(&tags, ',', &tag);)
+    for (struct tsm_str tag; !fault && tsm_next_part(&tags, ',', &tag);)
         fault = push_tag(&r->tags, tag, g->arena);
     return fault ? fault : add_filter(g, filtered ? words[0] : tsm_str(NULL, 0), r);
 }
@@ -198,13 +155,13 @@ struct tsm_graphite *tsm_graphite_new(struct tsm_str separator, struct tsm_arena
 int tsm_graphite_add_template(struct tsm_graphite *g, struct tsm_str text, struct tsm_err *err)
 {
     const char *fault = add_rule(g, tsm_arena_str(g->arena, text));
-    return fault ? refuse(text, fault, TSM_EUSAGE, err) : TSM_OK;
+    return fault ? tsm_decoded_refuse(text, fault, TSM_EUSAGE, err) : TSM_OK;
 }
 
 int tsm_graphite_add_tag(struct tsm_graphite *g, struct tsm_str text, struct tsm_err *err)
 {
     const char *fault = push_tag(&g->tags, tsm_arena_str(g->arena, text), g->arena);
-    return fault ? refuse(text, fault, TSM_EUSAGE, err) : TSM_OK;
+    return fault ? tsm_decoded_refuse(text, fault, TSM_EUSAGE, err) : TSM_OK;
 }
 
 /* ---- names ----------------------------------------------------------------------------------- */
@@ -240,12 +197,12 @@ static void add_missing_tags(struct names *n, const struct fixed_tag *t)
 static void join(struct names *n, struct tsm_str *name, struct tsm_str parts)
 {
     if (!name->p)
-        next_part(&parts, '.', name);
+        tsm_next_part(&parts, '.', name);
     if (!parts.p)
         return;
     struct tsm_buf text = {0};
     tsm_buf_str(&text, *name);
-    for (struct tsm_str part; next_part(&parts, '.', &part);) {
+    for (struct tsm_str part; tsm_next_part(&parts, '.', &part);) {
         tsm_buf_str(&text, n->separator);
         tsm_buf_str(&text, part);
     }
@@ -259,7 +216,7 @@ static const char *apply(const struct rule *r, struct tsm_str path, struct names
     if (r->two_rests)
         return "its template has both measurement* and field*";
     add_missing_tags(n, r->tags);
-    for (; next_part(&pattern, '.', &role) && next_part(&path, '.', &part); rest = path) {
+    for (; tsm_next_part(&pattern, '.', &role) && tsm_next_part(&path, '.', &part); rest = path) {
         if (is(role, "measurement")) {
             join(n, &n->series.measurement, part);
         } else if (is(role, "measurement*")) {
@@ -282,33 +239,18 @@ static const char *apply(const struct rule *r, struct tsm_str path, struct names
 
 /* ---- lines ----------------------------------------------------------------------------------- */
 
-static const char *put_line(const struct names *n, double value, int64_t time, struct tsm_buf *out)
-{
-    struct tsm_buf key = {0};
-    struct tsm_field field = {n->field.n ? n->field : TSM_STR("value"), TSM_FLOAT, {.f = value}};
-    bool fits = tsm_line_make_key(&key, &n->series);
-    struct tsm_point p = {.raw_key = tsm_buf_view(&key), .time = time, .nfields = 1};
-    fits = fits && tsm_line_fits(&p, &field);
-    if (fits) {
-        tsm_line_point(out, &p, &field);
-        tsm_buf_byte(out, '\n');
-    }
-    tsm_buf_release(&key);
-    return fits ? NULL : TSM_LINE_MISFIT;
-}
-
 static const char *put_point(const struct tsm_graphite *g, struct tsm_str path, double value,
-                             int64_t time, struct tsm_buf *out)
+                             int64_t time, struct tsm_decoded *out)
 {
     struct names n = {.separator = g->separator};
     struct tsm_str *name = &n.series.measurement;
     const struct rule *r = find_rule(g, path);
     const char *fault = r ? apply(r, path, &n) : NULL;
     if (!fault) {
-        /* influxd takes a measurement as escaped already. */
-        *name = tsm_unescape(name->n ? *name : path, TSM_FIELD_SPECIALS, &n.arena);
+        struct tsm_field field = {n.field.n ? n.field : TSM_STR("value"), TSM_FLOAT, {.f = value}};
+        *name = name->n ? *name : path;
         add_missing_tags(&n, g->tags);
-        fault = put_line(&n, value, time, out);
+        fault = tsm_decoded_add(out, n.series, &field, 1, time);
     }
     tsm_free(n.series.tags);
     tsm_arena_release(&n.arena);
@@ -327,29 +269,27 @@ static bool read_time(struct tsm_str word, int64_t *time)
     return true;
 }
 
-enum tsm_graphite_result tsm_graphite_convert(const struct tsm_graphite *g, struct tsm_str line,
-                                              int64_t now, struct tsm_buf *out, struct tsm_err *err)
+void tsm_graphite_decode(const struct tsm_graphite *g, struct tsm_str line, int64_t now,
+                         struct tsm_decoded *out)
 {
     struct tsm_str words[WORDS_MOST] = {0};
     size_t n = split_words(line, words);
-    const char *fault;
+    const char *fault = NULL;
     double value;
-    if (line.n > TSM_GRAPHITE_LINE_MAX)
-        fault = "the line is longer than 64 KiB";
+    if (line.n > TSM_DECODED_LINE_MAX)
+        fault = TSM_DECODED_TOO_LONG;
     else if (!n)
-        return TSM_GRAPHITE_BLANK;
+        return;
     else if (n == 1 || n > WORDS_MOST)
         fault = "a line is PATH VALUE [SECONDS]";
-    else if (words[1].n == strlen("nan") && strncasecmp(words[1].p, "nan", words[1].n) == 0)
-        return TSM_GRAPHITE_NAN;
+    else if (tsm_is_nan_word(words[1]))
+        out->nans++;
     else if (!tsm_parse_float(words[1], &value))
         fault = "the value is not a finite decimal number";
     else if (n == WORDS_MOST && !read_time(words[2], &now))
         fault = "the time is not in seconds between 1901 and 2038";
     else
         fault = put_point(g, words[0], value, now, out);
-    if (!fault)
-        return TSM_GRAPHITE_POINT;
-    refuse(line, fault, TSM_EPARSE, err);
-    return TSM_GRAPHITE_WRONG;
+    if (fault)
+        tsm_decoded_reject(out, line, fault);
 }

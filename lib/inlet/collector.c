@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "http/tls.h"
 #include "influxql/ast.h"
 #include "base/banned.h"
 
@@ -33,13 +34,14 @@ void tsm_collector_log_errors(struct tsm_collector *c, bool at_end)
     static const char *const what[TSM_TROUBLE_KINDS] = {"points rejected", "points lost",
                                                         "datagrams dropped", "waits"};
     const struct tsm_inlet_listener *l = &c->listener;
+    const char *kind = l->kind == TSM_INLET_UDP ? "" : tsm_inlet_traits(l->kind)->name;
     int64_t now = tsm_monotonic();
     for (size_t i = 0; i < TSM_TROUBLE_KINDS; i++) {
         struct tsm_trouble *t = &c->troubles[i];
         struct tsm_buf text = {0};
         pthread_mutex_lock(&c->mutex);
         if (t->n > t->told && (at_end || !t->when || now - t->when >= COMPLAIN_SECONDS * TSM_SEC)) {
-            tsm_buf_printf(&text, "%s%s: %s; %s at %s so far: %llu", l->graphite ? "graphite " : "",
+            tsm_buf_printf(&text, "%s%s%s: %s; %s at %s so far: %llu", kind, *kind ? " " : "",
                            l->tcp ? "tcp" : "udp", tsm_buf_cstr(&t->why), what[i], l->bind,
                            (unsigned long long)t->n);
             tsm_buf_reset(&t->why);
@@ -101,40 +103,38 @@ static void write_line_protocol(struct tsm_collector *c, struct tsm_collected *d
     }
 }
 
-static void write_converted(struct tsm_collector *c, struct tsm_buf *lines)
+static void write_decoded(struct tsm_collector *c, struct tsm_decoded *d)
 {
-    if (lines->len)
-        tsm_inlet_add(&c->inlet, tsm_buf_view(lines), &(struct tsm_inlet_piece){lines->len, 0}, 1);
-    tsm_buf_release(lines);
+    if (d->rejected)
+        tsm_collector_count(c, TSM_TROUBLE_REJECTED, d->rejected, d->why.msg);
+    atomic_fetch_add(&c->nans, d->nans);
+    if (d->lines.len)
+        tsm_inlet_add(&c->inlet, tsm_buf_view(&d->lines),
+                      &(struct tsm_inlet_piece){d->lines.len, 0}, 1);
+    tsm_buf_release(&d->lines);
+    *d = (struct tsm_decoded){0};
 }
 
 /* Each line has an arrival of its own, so that none replaces another. */
-static void convert(struct tsm_collector *c, struct tsm_str line, int64_t time, struct tsm_buf *out)
+static void decode(struct tsm_collector *c, const struct tsm_collected *d)
 {
-    struct tsm_err err;
-    enum tsm_graphite_result result = tsm_graphite_convert(c->listener.graphite, line,
-                                                           distinct(c, time), out, &err);
-    if (result == TSM_GRAPHITE_WRONG)
-        tsm_collector_count(c, TSM_TROUBLE_REJECTED, 1, err.msg);
-    else if (result == TSM_GRAPHITE_NAN)
-        atomic_fetch_add(&c->nans, 1);
-}
-
-static void write_graphite(struct tsm_collector *c, const struct tsm_collected *d)
-{
-    struct tsm_buf lines = {0};
+    const struct tsm_inlet_traits *kind = tsm_inlet_traits(c->listener.kind);
+    struct tsm_decoded out = {0};
     const char *p = (const char *)d->text.data;
+    /* Without the file, the decoder rejects and counts the packets that need a password. */
+    if (c->listener.collectd)
+        (void)tsm_collectd_setup_refresh(c->listener.collectd, NULL);
     for (size_t i = 0; i < d->n; i++) {
         for (const char *end = p + d->pieces[i].length; p < end;) {
-            const char *newline = memchr(p, '\n', (size_t)(end - p));
-            convert(c, tsm_str(p, (size_t)((newline ? newline : end) - p)), d->pieces[i].time,
-                    &lines);
+            const char *newline = kind->by_lines ? memchr(p, '\n', (size_t)(end - p)) : NULL;
+            kind->decode(&c->listener, tsm_str(p, (size_t)((newline ? newline : end) - p)),
+                         distinct(c, d->pieces[i].time), &out);
             p = newline ? newline + 1 : end;
-            if (lines.len >= BATCH_BYTES)
-                write_converted(c, &lines);
+            if (out.lines.len >= BATCH_BYTES)
+                write_decoded(c, &out);
         }
     }
-    write_converted(c, &lines);
+    write_decoded(c, &out);
 }
 
 static void write_waiting(struct tsm_collector *c)
@@ -145,8 +145,8 @@ static void write_waiting(struct tsm_collector *c)
     pthread_mutex_unlock(&c->mutex);
     c->now = tsm_service_time(c->opt->service).now;
     c->ahead = tsm_now() - c->now;
-    if (d.text.len && c->listener.graphite)
-        write_graphite(c, &d);
+    if (d.text.len && tsm_inlet_traits(c->listener.kind)->decode)
+        decode(c, &d);
     else if (d.text.len)
         write_line_protocol(c, &d);
     tsm_buf_release(&d.text);
@@ -180,34 +180,45 @@ static const char *quoted(const char *name, struct tsm_arena *a)
     return copy;
 }
 
+struct tsm_inlet tsm_collector_inlet(const struct tsm_collector *c)
+{
+    return (struct tsm_inlet){.service = c->opt->service,
+                              .database = c->listener.database,
+                              .rp = c->listener.rp,
+                              .create = c->inlet.create,
+                              .create_policy = c->inlet.create_policy,
+                              .unit = c->listener.unit};
+}
+
 int tsm_collector_start(struct tsm_collector *c, struct tsm_err *err)
 {
     const struct tsm_inlet_listener *l = &c->listener;
     struct tsm_arena *a = &c->statements;
     const char *db = quoted(l->database, a);
     pthread_mutex_init(&c->mutex, NULL);
-    c->inlet = (struct tsm_inlet){.service = c->opt->service,
-                                  .database = l->database,
-                                  .rp = l->rp,
-                                  .create = tsm_arena_printf(a, "CREATE DATABASE %s", db),
-                                  .unit = l->unit,
-                                  .patience = l->tcp ? TSM_INLET_FOREVER : RETRY_SECONDS * TSM_SEC,
-                                  .stop = &c->closing,
-                                  .sender = tsm_write_id_sender(),
-                                  .lost = lose,
-                                  .ctx = c};
-    if (l->graphite && *l->rp) {
+    c->inlet = tsm_collector_inlet(c);
+    c->inlet.create = tsm_arena_printf(a, "CREATE DATABASE %s", db);
+    c->inlet.patience = l->tcp ? TSM_INLET_FOREVER : RETRY_SECONDS * TSM_SEC;
+    c->inlet.stop = &c->closing;
+    c->inlet.sender = tsm_write_id_sender();
+    c->inlet.lost = lose;
+    c->inlet.ctx = c;
+    if (tsm_inlet_traits(l->kind)->makes_policy && *l->rp) {
         const char *rp = quoted(l->rp, a);
         c->inlet.create = tsm_arena_printf(a, "CREATE DATABASE %s WITH NAME %s", db, rp);
         c->inlet.create_policy = tsm_arena_printf(
             a, "CREATE RETENTION POLICY %s ON %s DURATION INF REPLICATION 1 DEFAULT", rp, db);
     }
-    return tsm_job_start(&c->writer, run_writer, c, err);
+    int rc = l->collectd ? tsm_collectd_setup_load(l->collectd, err) : TSM_OK;
+    return rc == TSM_OK ? tsm_job_start(&c->writer, run_writer, c, err) : rc;
 }
 
 void tsm_collector_release(struct tsm_collector *c)
 {
     tsm_sockets_close(&c->sockets);
+    tsm_tls_free(c->tls);
+    if (c->listener.collectd)
+        tsm_collectd_setup_release(c->listener.collectd);
     tsm_arena_release(&c->statements);
     for (size_t i = 0; i < TSM_TROUBLE_KINDS; i++)
         tsm_buf_release(&c->troubles[i].why);

@@ -39,6 +39,8 @@ struct tsm_collector {
     struct tsm_inlet_listener listener;
     const struct tsm_listeners_options *opt;
     struct tsm_sockets sockets;
+    struct tsm_tls *tls; /* NULL without TLS */
+    struct tsm_put *put; /* put.h; NULL unless it is for OpenTSDB */
     struct tsm_job receiver, writer;
     atomic_bool closing; /* the receiver is to end, and failed writes are not tried again */
     atomic_ullong datagrams, connections, nans;
@@ -55,8 +57,10 @@ struct tsm_collector {
  * Release c after a failure, too. */
 int tsm_collector_start(struct tsm_collector *c, struct tsm_err *err);
 void tsm_collector_release(struct tsm_collector *c); /* both threads must have ended */
+/* Returns another inlet to the listener's database. It tries each write once, and lacks `lost`. */
+struct tsm_inlet tsm_collector_inlet(const struct tsm_collector *c);
 
-/* Queues a copy of whole lines for the writer. `time` is their time of arrival. */
+/* Queues a copy of a datagram or of whole lines for the writer. `time` is that of the arrival. */
 void tsm_collector_add(struct tsm_collector *c, struct tsm_str text, int64_t time);
 size_t tsm_collector_bytes(struct tsm_collector *c); /* returns the size of the writer's queue */
 

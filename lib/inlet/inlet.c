@@ -320,10 +320,12 @@ static bool end_try(struct tsm_inlet *in, struct tsm_inlet_part *p)
     /* With `others` the failure may be that of another group: the new parts get a try each. */
     if (tsm_is_passing(p->err.code) && (patient || p->nothers))
         return false;
-    if (p->err.code == TSM_OK)
+    if (p->err.code == TSM_OK) {
         atomic_fetch_add(&in->stored, p->n - p->rejected);
-    else
+    } else {
+        in->failure = p->err.code;
         in->lost(in->ctx, p->n, false, p->err.msg);
+    }
     return true;
 }
 
@@ -398,8 +400,10 @@ void tsm_inlet_add(struct tsm_inlet *in, struct tsm_str text, const struct tsm_i
         else
             lost++;
     }
-    if (lost)
+    if (lost) {
+        in->failure = TSM_EBUSY;
         in->lost(in->ctx, lost, false, "too many points wait for a group that takes none");
+    }
     tsm_meta_unref(m);
     tsm_routing_release(&r);
     tsm_points_release(&points);

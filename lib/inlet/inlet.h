@@ -1,7 +1,7 @@
 /*
- * inlet/inlet.h: points that come by another way than HTTP, written as line protocol.
+ * inlet/inlet.h: points that come by another way than the HTTP API, written as line protocol.
  *
- *   listeners.c   influxd's [[udp]] and [[graphite]]
+ *   listeners.c   influxd's [[udp]], [[graphite]], [[collectd]] and [[opentsdb]]
  *   monitor.c     the daemon's own figures, for the database _internal
  *
  * A write is refused as a whole when one of its groups is down. So the points are divided by group,
@@ -31,6 +31,7 @@ struct tsm_inlet {
     tsm_lost_fn *lost;
     void *ctx;
     atomic_ullong stored; /* points; any thread may read */
+    int failure;          /* the code of the last write whose points were lost, or TSM_OK */
 
     /* Private, and zeroed at first. */
     struct tsm_inlet_part **parts; /* what is neither stored nor lost, oldest first */

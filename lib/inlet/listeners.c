@@ -7,11 +7,12 @@
 #include "base/metric.h"
 #include "http/listen.h"
 #include "http/visit.h"
+#include "inlet/put.h"
 #include "inlet/tcp.h"
 #include "inlet/udp.h"
 #include "base/banned.h"
 
-enum { UDP_COLUMNS = 5, GRAPHITE_COLUMNS = 8 };
+enum { COLUMNS_MOST = 8 };
 
 struct tsm_listeners {
     struct tsm_listeners_options opt;
@@ -21,11 +22,13 @@ struct tsm_listeners {
 
 static void warn_if_open(const struct tsm_collector *c)
 {
-    if (tsm_listening_on_loopback(&c->sockets))
+    const struct tsm_collectd_setup *collectd = c->listener.collectd;
+    if (tsm_listening_on_loopback(&c->sockets) ||
+        (collectd && collectd->decoder.level != TSM_COLLECTD_NONE))
         return;
     char *text = tsm_asprintf(
         "warning: the %s port %s asks for no login: whoever reaches it can write to database '%s'",
-        c->listener.graphite ? "Graphite" : "UDP", c->listener.bind, c->listener.database);
+        tsm_inlet_traits(c->listener.kind)->title, c->listener.bind, c->listener.database);
     c->opt->log(c->opt->log_ctx, text);
     tsm_free(text);
 }
@@ -37,9 +40,14 @@ static int start_listener(struct tsm_listeners *l, size_t i, struct tsm_err *err
     size_t share = tsm_visits_most(false, UINT_MAX) / 2 / l->opt.n + 1;
     c->opt = &l->opt;
     c->listener = l->opt.listeners[i];
+    bool serves_http = c->listener.kind == TSM_INLET_OPENTSDB;
+    if (serves_http) /* its lines and its requests have that many connections each */
+        share = share / 2 + 1;
     if (c->listener.max_connections > share)
         c->listener.max_connections = share;
     int rc = tsm_collector_start(c, err);
+    if (rc == TSM_OK && serves_http)
+        rc = tsm_put_start(c, err);
     if (rc == TSM_OK)
         rc = c->listener.tcp ? tsm_tcp_start(c, err) : tsm_udp_start(c, err);
     if (rc == TSM_OK)
@@ -61,59 +69,71 @@ int tsm_listeners_start(const struct tsm_listeners_options *opt, struct tsm_list
     return rc;
 }
 
-static void fill_row(struct tsm_collector *c, struct tsm_metric *cells, size_t columns)
+/* Returns the number of cells, which is the same for all listeners of a kind. */
+static size_t fill_row(struct tsm_collector *c, struct tsm_metric *cells)
 {
+    const struct tsm_inlet_traits *kind = tsm_inlet_traits(c->listener.kind);
     const struct tsm_trouble *t = c->troubles;
+    size_t n = 0;
     pthread_mutex_lock(&c->mutex);
-    const struct tsm_metric row[GRAPHITE_COLUMNS] = {
-        {"datagrams_total", "Datagrams that were received.", (double)atomic_load(&c->datagrams)},
-        {"datagrams_dropped_total", "Datagrams that the kernel dropped.",
-         (double)t[TSM_TROUBLE_DROPPED].n},
-        {"points_written_total", "Points that were stored.", (double)atomic_load(&c->inlet.stored)},
-        {"points_rejected_total", "Lines and points that were wrong.",
-         (double)t[TSM_TROUBLE_REJECTED].n},
-        {"points_failed_total", "Points of writes that failed.", (double)t[TSM_TROUBLE_FAILED].n},
-        {"points_nan_total", "Lines with the value NaN.", (double)atomic_load(&c->nans)},
-        {"connections", "Open connections.", (double)atomic_load(&c->connections)},
-        {"connection_waits_total", "Times that senders had to wait to be accepted.",
-         (double)t[TSM_TROUBLE_CROWDED].n},
+    const struct {
+        bool applies;
+        const char *name, *help;
+        uint64_t value;
+    } row[COLUMNS_MOST] = {
+        {kind->udp, "datagrams_total", "Datagrams that were received.", atomic_load(&c->datagrams)},
+        {kind->udp, "datagrams_dropped_total", "Datagrams that the kernel dropped.",
+         t[TSM_TROUBLE_DROPPED].n},
+        {true, "points_written_total", "Points that were stored.", atomic_load(&c->inlet.stored)},
+        {true, "points_rejected_total", "Lines and points that were wrong.",
+         t[TSM_TROUBLE_REJECTED].n},
+        {true, "points_failed_total", "Points of writes that failed.", t[TSM_TROUBLE_FAILED].n},
+        {kind->decode != NULL, "points_nan_total", "Values that were NaN.", atomic_load(&c->nans)},
+        {kind->tcp, "connections", "Open connections.", atomic_load(&c->connections)},
+        {kind->tcp, "connection_waits_total", "Times that senders had to wait to be accepted.",
+         t[TSM_TROUBLE_CROWDED].n},
     };
     pthread_mutex_unlock(&c->mutex);
-    memcpy(cells, row, columns * sizeof *row);
+    for (size_t i = 0; i < COLUMNS_MOST; i++)
+        if (row[i].applies)
+            cells[n++] = (struct tsm_metric){row[i].name, row[i].help, (double)row[i].value};
+    return n;
 }
 
 static const char *labels_of(const struct tsm_inlet_listener *l, struct tsm_arena *a)
 {
+    const struct tsm_inlet_traits *kind = tsm_inlet_traits(l->kind);
     struct tsm_buf list = {0};
     tsm_metric_label(&list, "bind", tsm_str_of(l->bind));
-    if (l->graphite)
+    if (kind->tcp && kind->udp)
         tsm_metric_label(&list, "protocol", tsm_str_of(l->tcp ? "tcp" : "udp"));
     const char *copy = tsm_arena_str(a, tsm_buf_view(&list)).p;
     tsm_buf_release(&list);
     return copy;
 }
 
-static void print_kind(const struct tsm_listeners *l, bool graphite, struct tsm_metric_sink *out)
+static void print_kind(const struct tsm_listeners *l, enum tsm_inlet_kind kind,
+                       struct tsm_metric_sink *out)
 {
     struct tsm_arena a = {0};
-    size_t n = 0, columns = graphite ? GRAPHITE_COLUMNS : UDP_COLUMNS;
-    struct tsm_metric *cells = tsm_arena_calloc(&a, (l->n + 1) * columns * sizeof *cells);
+    size_t n = 0, columns = 0;
+    struct tsm_metric *cells = tsm_arena_calloc(&a, (l->n + 1) * COLUMNS_MOST * sizeof *cells);
     const char **labels = tsm_arena_calloc(&a, (l->n + 1) * sizeof *labels);
     for (struct tsm_collector *c = l->all; c < l->all + l->n; c++) {
-        if ((c->listener.graphite != NULL) != graphite)
+        if (c->listener.kind != kind)
             continue;
-        fill_row(c, cells + n * columns, columns);
+        columns = fill_row(c, cells + n * columns);
         labels[n++] = labels_of(&c->listener, &a);
     }
-    const char *prefix = graphite ? "tsmkit_graphite_" : "tsmkit_udp_";
+    const char *prefix = tsm_arena_printf(&a, "tsmkit_%s_", tsm_inlet_traits(kind)->name);
     tsm_metrics_print(out, (struct tsm_metrics){prefix, "", labels, cells, n, columns});
     tsm_arena_release(&a);
 }
 
 void tsm_listeners_metrics(const struct tsm_listeners *l, struct tsm_metric_sink *out)
 {
-    print_kind(l, false, out);
-    print_kind(l, true, out);
+    for (enum tsm_inlet_kind kind = 0; kind < TSM_INLET_KINDS; kind++)
+        print_kind(l, kind, out);
 }
 
 void tsm_listeners_stop(struct tsm_listeners *l)
@@ -126,6 +146,8 @@ void tsm_listeners_stop(struct tsm_listeners *l)
         tsm_job_cancel(&l->all[i].writer);
     }
     for (size_t i = 0; i < n; i++) {
+        tsm_put_stop(l->all[i].put);
+        l->all[i].put = NULL;
         tsm_job_stop(&l->all[i].writer);
         tsm_collector_log_errors(&l->all[i], true);
     }

@@ -1,4 +1,4 @@
-/* inlet/tcp.h: receives the lines of a Graphite listener over TCP. */
+/* inlet/tcp.h: receives the lines of a Graphite or OpenTSDB listener over TCP. */
 #ifndef TSM_NET_TCP_H
 #define TSM_NET_TCP_H
 

@@ -1,37 +1,17 @@
 /* tests/fuzz/fuzz_graphite.c: the first line is the separator. Of the others, one that begins with
  * T is a template, with G a tag, and any other is converted. What comes out is one point with one
  * float, and does not swallow the next line. */
-#include <math.h>
-#include <stdlib.h>
-
+#include "decoded.h"
 #include "format/graphite.h"
-#include "format/line.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 
-static void reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
-{
-    (void)ctx, (void)line, (void)text, (void)cause;
-    abort();
-}
-
 static void convert(const struct tsm_graphite *g, struct tsm_str line)
 {
-    struct tsm_buf out = {0};
-    struct tsm_points points = {0};
-    struct tsm_err err;
-    size_t n = 0;
+    struct tsm_decoded out = {0};
     for (int i = 0; i < 2; i++)
-        n += tsm_graphite_convert(g, line, 1, &out, &err) == TSM_GRAPHITE_POINT;
-    if (out.len)
-        tsm_line_parse(tsm_buf_view(&out), &(struct tsm_line_options){.unit = 1}, &points, reject,
-                       NULL);
-    if (points.n != n || points.nfields != n)
-        abort();
-    if (n && (points.fields->type != TSM_FLOAT || !isfinite(points.fields->value.f)))
-        abort();
-    tsm_points_release(&points);
-    tsm_buf_release(&out);
+        tsm_graphite_decode(g, line, 1, &out);
+    check_two_outcomes(&out);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)

@@ -276,7 +276,9 @@ END
 
 @test "docs/monitoring.md has each metric with its type and label; no page names another" {
     export TSM_RAFTD_MAX_SERIES_PER_DATABASE=1000
-    export TSM_RAFTD_UDP_BIND=127.0.0.1:0 TSM_RAFTD_GRAPHITE_BIND=127.0.0.1:0 TSM_RAFTD_GRAPHITE_BIND=127.0.0.1:0
+    export TSM_RAFTD_UDP_BIND=127.0.0.1:0 TSM_RAFTD_GRAPHITE_BIND=127.0.0.1:0
+    export TSM_RAFTD_{COLLECTD,OPENTSDB}_BIND=127.0.0.1:0 TSM_RAFTD_COLLECTD_TYPESDB=$PWD/types.db
+    echo 'one value:GAUGE:U:U' >types.db
     start_group
     follow lead
     tsm-query -H "http://127.0.0.97:$http" "CREATE DATABASE idle;

@@ -177,7 +177,10 @@ use_service() {
 
 @test "a set-up that is stopped, killed or fails serves nobody, and is resumed" {
     with_admin
-    variables+=(INFLUXDB_{UDP,GRAPHITE}_ENABLED=true)
+    variables+=(INFLUXDB_{UDP,GRAPHITE,COLLECTD,OPENTSDB}_ENABLED=true
+        INFLUXDB_COLLECTD_TYPESDB=/types.db)
+    echo 'one value:GAUGE:U:U' >types.db
+    mounts+=(--ro-bind types.db /types.db)
     echo 'echo ran >>/var/lib/influxdb/runs' >init/1.sh
     echo 'echo waiting; sleep 1000' >init/2.sh
     local end
@@ -228,7 +231,8 @@ use_service() {
 
 @test "settings that are refused leave the volume empty" {
     local case
-    for case in '2 collectd INFLUXDB_COLLECTD_ENABLED=true' '1 same.user INFLUXDB_USER=admin' \
+    for case in '2 bind-socket INFLUXDB_HTTP_UNIX_SOCKET_ENABLED=true' \
+        '1 same.user INFLUXDB_USER=admin' \
         '1 its.group TSM_RAFTD_JOIN=a:1 TSM_RAFTD_CLUSTER_KEY=/key TSM_RAFTD_RAFT_BIND=:1'; do
         read -ra words <<<"$case"
         variables=("${words[@]:2}")

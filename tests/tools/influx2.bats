@@ -376,15 +376,17 @@ EOF
     export INFLUXDB_HTTP_AUTH_ENABLED=true INFLUXDB_ADMIN_USER=secret1 INFLUXDB_ADMIN_PASSWORD=secret2 \
         INFLUXDB_HTTP_SHARED_SECRET=secret3 INFLUXDB_HTTP_HTTPS_ENABLED=1 INFLUXDB_DATA_DIR=secret4 \
         INFLUXDB_UDP_0_DATABASE=secret5 INFLUXDB_COLLECTD_ENABLED=true INFLUXDB_HTTP_LOG_ENABLED=false \
-        INFLUXDB_META_DIR='' INFLUXDB_URL=x INFLUXDB_VERSION=1.8 INFLUXDB_SERVICE_HOST=x
+        INFLUXDB_META_DIR='' INFLUXDB_URL=x INFLUXDB_VERSION=1.8 INFLUXDB_SERVICE_HOST=x \
+        INFLUXDB_COLLECTD_BATCH_SIZE=1
     mkdir data
     run -0 tsm-raftd -q --flush -d data
-    [ "${#lines[@]}" = 8 ]
+    [ "${#lines[@]}" = 9 ]
     [[ $output != *secret[0-9]* ]]
     for words in 'HTTP_AUTH_ENABLED is ignored, and nobody needs a password: use option --auth' \
         'ADMIN_USER is ignored: run CREATE USER' 'SHARED_SECRET is ignored: use option --jwt-secret' \
         'HTTPS_ENABLED is ignored: use option --tls-certificate' 'use option --udp-database' \
-        'use option --data-dir' 'COLLECTD_ENABLED is ignored: there is no such setting'; do
+        'use option --data-dir' 'COLLECTD_ENABLED is ignored: use option --collectd-bind' \
+        'COLLECTD_BATCH_SIZE is ignored: there is no such setting'; do
         [[ $output == *"$words"* ]]
     done
     run -0 tsm-raftd -q --flush -d data --auth --log-requests

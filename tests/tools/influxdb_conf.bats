@@ -172,20 +172,34 @@ as_influxd() {
 }
 
 @test "settings whose loss drops data or opens access stop the start, and each way out works" {
-    conf '[[collectd]]' '[[collectd]]' enabled=true '[http]' unix-socket-enabled=true \
+    conf '[http]' unix-socket-enabled=true \
         https-enabled=true '[tls]' 'ciphers=["x"]' '[subscriber]' insecure-skip-verify=true \
         '[data]' skip-field-size-validation=true
-    INFLUXDB_OPENTSDB_ENABLED=1 check 2 -q --influxdb-version 1.12
-    says 'conf:3: [[collectd]] enabled: ' Telegraf 'INFLUXDB_OPENTSDB_ENABLED: ' raftd.sock \
-        '[tls] ciphers: ' ca-certs 'long strings'
+    check 2 -q --influxdb-version 1.12
+    says 'conf:2: [http] unix-socket-enabled: ' raftd.sock '[tls] ciphers: ' ca-certs 'long strings'
     run -2 tsm-raftd --influxdb-config conf --bind 127.0.0.1:0 --backup-bind none
     openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout key -out ca.pem
-    INFLUXDB_COLLECTD_ENABLED=false INFLUXDB_HTTP_UNIX_SOCKET_ENABLED=false \
+    INFLUXDB_HTTP_UNIX_SOCKET_ENABLED=false \
         INFLUXDB_TLS_MIN_VERSION=tls1.3 INFLUXDB_SUBSCRIBER_CA_CERTS=ca.pem check 0
     has 'ca-file: "ca.pem"'
     conf '[data]' 'wal_dir="w"'
     INFLUXDB_DATA_WAL_DIR='' check 2
     says 'name all three folders' "did you mean 'wal-dir'"
+}
+
+@test "collectd and OpenTSDB carry over, and their protection is not lost in silence" {
+    conf '[[collectd]]' 'security-level="sign"' '[[opentsdb]]' enabled=true 'private-key="unused"' \
+        '[[opentsdb]]' enabled=true 'bind-address=":4243"' tls-enabled=true 'private-key="key"'
+    INFLUXDB_COLLECTD_ENABLED=true INFLUXDB_COLLECTD_0_TYPESDB=types check 0
+    has 'collectd-bind: ":25826"' 'collectd-typesdb: "types"' 'collectd-security-level: "sign"' \
+        'opentsdb-tls-certificate: ["", "/etc/ssl/influxdb.pem"]' 'opentsdb-tls-key: ["", "key"]'
+    [ -z "$stderr" ]
+    INFLUXDB_COLLECTD_ENABLED=true check 0 -c "$root/share/tsm-raftd.yaml" --collectd-bind :1
+    says 'security-level is overridden by option --collectd-security-level'
+    check 0 --opentsdb-tls-certificate '' --opentsdb-tls-key ''
+    says 'tls-enabled is overridden by option --opentsdb-tls-certificate'
+    INFLUXDB_TLS_CIPHERS=x check 2
+    says 'other ciphers'
 }
 
 @test "other settings that do not carry over get a warning, without their values" {
@@ -255,7 +269,7 @@ as_influxd() {
     reload 'has no settings; going on'
     conf '[http]'
     reload 'takes a restart to switch it off'
-    conf '[[collectd]]' enabled=true
+    conf http.unix-socket-enabled=true
     reload 'cannot serve with these settings; going on'
     [[ $(status_of '/write?db=d' -d "$point") == 40[13] ]]
     run -1 grep 'needs a restart' log0
@@ -280,7 +294,7 @@ as_influxd() {
     conf
     sed -n '/^tsm-raftd /s,/etc/influxdb/influxdb.conf,conf,p' "$page" | bash -e
     grep -q '^bind: ' tsm-raftd.yaml
-    grep -oP '^ *(MAPS|RULE|WARNS|STOPS)\("\K[^"]*' "$root/lib/cli/influx_keys.c" >keys
+    grep -oP '^ *(MAPS|RULE|WARNS)\("\K[^"]*' "$root/lib/cli/influx_keys.c" >keys
     while read -r key; do grep -q "[ \`]$key\`" "$page" || echo "$key"; done <keys |
         diff /dev/null -
 }

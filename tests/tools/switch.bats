@@ -68,10 +68,10 @@ refused() {
     mv influxdb.conf other.conf
     echo "INFLUXD_OPTS='--config=$PWD/other.conf -pidfile $PWD/run/pid'" >default
     mkdir units/influxdb.service.d
-    printf '[Service]\nEnvironment = A=1 \\\n INFLUXDB_COLLECTD_ENABLED=true\n' \
+    printf '[Service]\nEnvironment = A=1 \\\n INFLUXDB_HTTP_UNIX_SOCKET_ENABLED=true\n' \
         >units/influxdb.service.d/override.conf
     run -1 tsm-switch -n on
-    [[ ${output,,} == *collectd* ]]
+    [[ ${output,,} == *bind-socket* ]]
     printf '[Service]\nEnvironment=INFLUXDB_DATA_WAL_DIR=%s\n' "$PWD/fast" \
         >units/influxdb.service.d/override.conf
     rm -rf "$dir/wal"
@@ -106,6 +106,12 @@ refused() {
     refused on 'not the start script of InfluxDB 1.x'
 }
 
+@test "on has no input to refuse" {
+    start_service
+    printf '[[%s]]\nenabled = true\n' udp graphite collectd opentsdb >>influxdb.conf
+    tsm-switch -n on
+}
+
 @test "on refuses what would not work, before it stops influxd" {
     start_service
     echo INFLUXD_OPTS=-odd >default
@@ -113,8 +119,8 @@ refused() {
     : >default
     chmod 0 "$dir/meta/meta.db"
     refused on "lacks access to $dir/meta/meta.db"
-    printf '[[collectd]]\nenabled = true\n' >>influxdb.conf
-    refused on collectd
+    printf '[[collectd]]\nenabled = true\nsecurity-level = "odd"\n' >>influxdb.conf
+    refused on collectd-security-level
     echo ExecStart=/opt/wrapper >>influxdb.service
     refused on /opt/wrapper
     run -75 flock units tsm-switch on
