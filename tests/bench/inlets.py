@@ -1,4 +1,4 @@
-"""tests/bench/inlets.py [POINTS]: the CPU time for a point of collectd and OpenTSDB, beside influxd.
+"""tests/bench/inlets.py [POINTS]: CPU time for a point of collectd and OpenTSDB, beside influxd.
 
 Each server gets the same points of 1,000 series, 300,000 by default, with its default batches. Its
 CPU time counts from the first point until all are stored and it is idle. Flushes to TSM files come

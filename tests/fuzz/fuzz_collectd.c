@@ -53,6 +53,16 @@ static void encipher(struct tsm_buf *out, struct tsm_str packet)
     EVP_CIPHER_CTX_free(cipher);
 }
 
+static bool is_protected(struct tsm_str packet)
+{
+    const uint8_t *p = (const uint8_t *)packet.p;
+    for (size_t at = 0; at + 4 <= packet.n && tsm_get_be16(p + at + 2);
+         at += tsm_get_be16(p + at + 2))
+        if (tsm_get_be16(p + at) == SIGNATURE || tsm_get_be16(p + at) == ENCRYPTED)
+            return true;
+    return false;
+}
+
 static size_t points(struct tsm_collectd *c, enum tsm_collectd_level level, struct tsm_str packet)
 {
     struct tsm_decoded out = {0};
@@ -76,8 +86,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     size_t plain = points(&c, TSM_COLLECTD_NONE, packet);
     size_t by_signature = points(&c, TSM_COLLECTD_SIGN, tsm_buf_view(&with_signature));
     size_t by_cipher = points(&c, TSM_COLLECTD_ENCRYPT, tsm_buf_view(&encrypted));
-    bool own_protection = memchr(packet.p, SIGNATURE >> 8, packet.n);
-    if (!own_protection &&
+    if (!is_protected(packet) &&
         (by_signature != plain || by_cipher != plain || points(&c, TSM_COLLECTD_SIGN, packet) ||
          points(&c, TSM_COLLECTD_ENCRYPT, tsm_buf_view(&with_signature))))
         abort();

@@ -6,7 +6,7 @@ import re
 
 import influxd
 from raftd import Raftd
-from testbed import free_port, wait_until
+from testbed import becomes, free_port, wait_until
 
 
 def toml(kind, sections, ports):
@@ -61,6 +61,8 @@ def equal(got, wanted):
 
 
 def same_contents(theirs, ours, db):
+    """Waits until both have the same points, and at least one."""
+    becomes(lambda: contents(theirs, db) == contents(ours, db) != set())
     mine, other = contents(ours, db), contents(theirs, db)
     equal(sorted(mine - other), sorted(other - mine))
 

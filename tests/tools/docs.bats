@@ -731,6 +731,8 @@ not_run_here() {
 ^migration.md: sh: Settings in influxdb.conf:
 # tests/tools/influx2.bats runs them.
 ^migration.md: sh: From a (directory|backup):
+# tests/interop/collectd.test and opentsdb.test run them.
+^clients.md: (apache: collectd|bash: OpenTSDB's senders):
 # tests/interop/backends.test runs it.
 ^replication.md: sh: Fill .*: curl .*/proxy/fill
 # Installation needs root; the build and the tests cannot run inside a test.

@@ -178,9 +178,8 @@ use_service() {
 @test "a set-up that is stopped, killed or fails serves nobody, and is resumed" {
     with_admin
     variables+=(INFLUXDB_{UDP,GRAPHITE,COLLECTD,OPENTSDB}_ENABLED=true
-        INFLUXDB_COLLECTD_TYPESDB=/types.db)
-    echo 'one value:GAUGE:U:U' >types.db
-    mounts+=(--ro-bind types.db /types.db)
+        INFLUXDB_COLLECTD_TYPESDB=/docker-entrypoint-initdb.d/types.db)
+    echo 'one value:GAUGE:U:U' >init/types.db
     echo 'echo ran >>/var/lib/influxdb/runs' >init/1.sh
     echo 'echo waiting; sleep 1000' >init/2.sh
     local end
