@@ -54,6 +54,7 @@ enum {
     TSM_API_GIVES_USERS = TSM_ROUTE_APPLICATION << 4,
     /* Collectors decide by the words of its errors whether they send again. */
     TSM_API_WRITES = TSM_ROUTE_APPLICATION << 5,
+    TSM_API_OTLP = TSM_ROUTE_APPLICATION << 6, /* its errors are google.rpc.Status */
 };
 
 struct tsm_api;

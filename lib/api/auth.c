@@ -61,16 +61,25 @@ static bool read_credentials(struct tsm_request *r, struct credentials *c)
     struct tsm_str scheme = tsm_str(h.p, (size_t)(space - h.p)),
                    rest = tsm_str(space + 1, h.n - scheme.n - 1);
     if (!memchr(rest.p, ' ', rest.n)) {
-        if (tsm_str_eq(scheme, TSM_STR("Bearer"))) {
-            c->bearer = true;
-            c->token = rest;
-            return true;
-        }
-        if (tsm_str_eq(scheme, TSM_STR("Token")) && split_password(rest, c))
+        bool bearer = tsm_str_eq(scheme, TSM_STR("Bearer"));
+        if ((bearer || tsm_str_eq(scheme, TSM_STR("Token"))) && split_password(rest, c))
+            return true; /* a JWT has no colon */
+        c->bearer = bearer;
+        c->token = rest;
+        if (bearer)
             return true;
     }
     return scheme.n == 5 && strncasecmp(scheme.p, "Basic", 5) == 0 &&
            tsm_base64_decode(rest, &r->arena, &decoded) && split_password(decoded, c);
+}
+
+bool tsm_call_password(struct tsm_request *r, struct tsm_str *user, struct tsm_str *password)
+{
+    struct credentials c;
+    bool given = read_credentials(r, &c) && !c.bearer;
+    *user = c.user;
+    *password = c.password;
+    return given;
 }
 
 /* Probes and browsers begin without credentials, which is not worth a line in the log. An unknown

@@ -155,6 +155,13 @@ static bool read_name(struct tsm_request *r, const json_t *body, struct tsm_buck
     if (!tsm_bucket_text(r, body, "name", &name) || !tsm_bucket_text(r, body, "rp", &rp))
         return false;
     *b = tsm_bucket_of(name);
+    if (name.n && b->database.n == name.n) { /* writes to this name go to the default policy */
+        const struct tsm_database *db = tsm_meta_database(tsm_call(r)->meta, name);
+        const struct tsm_rp *usual = db ? tsm_meta_rp(db, b->rp) : NULL;
+        if (db && !usual)
+            return refuse(r, "the database has no default policy: name database/retention-policy");
+        b->rp = usual ? tsm_arena_str(&r->arena, usual->name) : rp.n ? rp : TSM_STR("autogen");
+    }
     return is_complete(r, *b) &&
            (!rp.n || tsm_str_eq(rp, b->rp) || refuse(r, "name and rp give different policies"));
 }

@@ -6,9 +6,11 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/protobuf.h"
 #include "base/release.h"
 #include "base/time.h"
 #include "base/num.h"
+#include "base/utf8.h"
 #include "meta/meta_view.h"
 #include "meta/succession.h"
 #include "api/freshness.h"
@@ -16,6 +18,7 @@
 #include "api/spares.h"
 #include "http/stream.h"
 #include "query/context/rows_stream.h"
+#include "result/cell_text.h"
 
 #include "base/banned.h"
 
@@ -408,6 +411,22 @@ static void mask_signal_words(int status, char *text, size_t n)
     }
 }
 
+/* In the encoding of the request. */
+static void put_status(struct tsm_request *r, struct tsm_str message)
+{
+    enum { STATUS_MESSAGE = 2 };
+    bool json = tsm_str_eq(tsm_media_type(r->content_type, &r->arena), TSM_STR("application/json"));
+    r->type = json ? "application/json" : "application/x-protobuf";
+    if (json) {
+        tsm_buf_puts(&r->text, "{\"message\":");
+        tsm_json_string(&r->text, message);
+        tsm_buf_puts(&r->text, "}\n");
+    } else {
+        tsm_utf8_clean(&r->text, message);
+        tsm_pb_wrap(&r->text, STATUS_MESSAGE, 0);
+    }
+}
+
 void tsm_call_error(struct tsm_request *r, struct tsm_str message)
 {
     const struct tsm_api_call *call = tsm_call(r);
@@ -422,7 +441,10 @@ void tsm_call_error(struct tsm_request *r, struct tsm_str message)
     else if (!tsm_request_field(r, "X-Requested-With")
                   .n) /* a script asks for the password itself */
         tsm_request_header(r, "WWW-Authenticate", TSM_STR("Basic realm=\"InfluxDB\""));
-    tsm_result_error(&r->text, call->format, call->pretty, text);
+    if (r->route && (r->route->needs & TSM_API_OTLP))
+        put_status(r, message);
+    else
+        tsm_result_error(&r->text, call->format, call->pretty, text);
     tsm_free(text);
 }
 

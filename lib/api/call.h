@@ -37,7 +37,9 @@ struct tsm_api_figures {
 #define X(name, text) atomic_ullong name;
     TSM_API_FIGURES(X)
 #undef X
-    atomic_ullong prometheus_not_finite, prometheus_exemplars; /* influxd has no such figures */
+    /* influxd has no such figures: */
+    atomic_ullong prometheus_not_finite, prometheus_exemplars;
+    atomic_ullong otlp_writes, otlp_not_finite, otlp_exemplars;
 };
 
 /* Threads for different things, so that none of them keeps the others waiting. */
@@ -79,6 +81,7 @@ struct tsm_api {
     atomic_ullong failed_logins[TSM_AUDITED]; /* logged lines: the minute << 32 | a hash */
     struct tsm_api_figures figures;
     atomic_ullong health_logged; /* hash of the last cause that /health has withheld; 0: none */
+    atomic_llong loss_logged;    /* the minute of the last line of tsm_write_log_loss() */
     int64_t started;             /* nanoseconds since 1970 */
 };
 
@@ -110,7 +113,11 @@ struct tsm_api_call {
     struct tsm_buf parse_errors;
     uint64_t withheld;          /* points that the service does not get, */
     const char *withheld_cause; /* and why the first one is; in the arena */
-    void (*tell_stored)(struct tsm_request *r, uint64_t points); /* adds headers; may be NULL */
+    const char *remark;         /* what a decoder has left out, for answer(); or NULL */
+    uint64_t gaps;              /* Prometheus' samples that are no finite number */
+    /* For a protocol with its own answers; or NULL. True, only after a success of the service:
+     * it has set one. Else the usual one follows. */
+    bool (*answer)(struct tsm_request *r, const struct tsm_write_result *result, uint64_t stored);
     /* Of a query (query.c): */
     struct tsm_query_request *query;
     uint64_t row_limit; /* of an answer without chunks; 0: none */
@@ -132,6 +139,8 @@ static inline bool tsm_call_asks_rights(const struct tsm_request *r)
 
 /* Whether an admin asks. False: an answer has been set. */
 bool tsm_call_need_admin(struct tsm_request *r);
+/* The name and password that the request has, in whichever form. False: it has none. */
+bool tsm_call_password(struct tsm_request *r, struct tsm_str *user, struct tsm_str *password);
 /* The parameter "id", as the group counts it: no user can take the numbers of another. */
 struct tsm_write_id tsm_call_write_id(const struct tsm_request *r);
 /* Sees to it that the call has meta.db. False: an answer has been set. */

@@ -1,5 +1,6 @@
 /* api/ping.c: whether the server is alive and well, and endpoints with fixed answers. */
 #include "base/map.h"
+#include "base/time.h"
 #include "api/call.h"
 #include "api/routes.h"
 #include "result/cell_text.h"
@@ -84,6 +85,20 @@ void tsm_api_health(struct tsm_request *r)
                    passes ? "pass" : "fail");
     tsm_json_string(&r->text, tsm_str_of(tsm_dialect_release(tsm_call(r)->opt->dialect)));
     tsm_buf_byte(&r->text, '}');
+}
+
+/* InfluxDB 2's check. It fails when /health does, and then has that body. */
+void tsm_api_ready(struct tsm_request *r)
+{
+    char started[TSM_TIME_TEXT_MAX], up[TSM_TIME_TEXT_MAX];
+    int64_t since = tsm_call(r)->api->started;
+    tsm_api_health(r);
+    if (r->status != TSM_HTTP_OK)
+        return;
+    tsm_buf_reset(&r->text);
+    tsm_buf_printf(&r->text, "{\"status\":\"ready\",\"started\":\"%.*s\",\"up\":\"%.*s\"}",
+                   (int)tsm_format_rfc3339(started, since), started,
+                   (int)tsm_format_duration_go(up, r->wall - since), up);
 }
 
 /* Not JSON, which Chronograf takes for a sign that Flux works. The first sentence is influxd's, by

@@ -9,11 +9,9 @@
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
-#include "base/map.h"
 #include "base/protobuf.h"
 #include "base/time.h"
-#include "base/utf8.h"
-#include "format/line_fit.h"
+#include "api/decoded.h"
 #include "influxql/ast.h"
 #include "base/banned.h"
 
@@ -43,9 +41,7 @@ enum { /* field numbers */
        RESULT_SERIES = 1,
 };
 
-/* Bytes in all keys of a write. By its symbols a short one can name far more. */
-enum { KEYS_MOST = 1 << 30 };
-enum { NAME_SHOWN = 100 }; /* bytes of a metric's name in a message */
+enum { NAMES_MOST = 1 << 30 }; /* bytes; see api/decoded.h */
 
 enum match { MATCH_EQUAL, MATCH_NOT_EQUAL, MATCH_REGEX, MATCH_NOT_REGEX, MATCHES };
 
@@ -127,28 +123,21 @@ enum tsm_prometheus_version tsm_prometheus_version_of(struct tsm_str content_typ
 
 struct writing {
     bool second; /* version 2.0 */
-    struct tsm_points *out;
+    struct tsm_decoded d;
     struct tsm_prometheus_dropped *dropped;
     struct tsm_str *symbols;
     size_t nsymbols, capsymbols;
-    uint64_t key_bytes;
     /* The series at hand: */
     struct tsm_series series;
     size_t captags;
     size_t length;          /* of its key, without escapes */
     struct tsm_str pending; /* a label's name whose value comes next; p NULL: none */
-    struct tsm_buf key, sorted;
 };
 
 static void drop(struct writing *w, uint64_t samples, const char *cause)
 {
-    struct tsm_str name = w->series.measurement;
-    if (w->dropped->invalid == 0) {
-        struct tsm_buf shown = {0};
-        tsm_utf8_quote(&shown, tsm_str(name.p, name.n < NAME_SHOWN ? name.n : NAME_SHOWN));
-        tsm_err_set(&w->dropped->cause, TSM_EPARSE, "metric %s: %s", tsm_buf_cstr(&shown), cause);
-        tsm_buf_release(&shown);
-    }
+    if (w->dropped->invalid == 0)
+        tsm_decoded_blame(&w->dropped->cause, w->series.measurement, cause);
     w->dropped->invalid += samples;
 }
 
@@ -278,39 +267,8 @@ static bool look_at_series(struct writing *w, struct tsm_pb_reader *series, uint
     return good && more == 0 && !w->pending.p;
 }
 
-/* Makes w->key. The cause of a fault, which may be in err; NULL: there is none. */
-static const char *make_key(struct writing *w, struct tsm_err *err)
+static void add_sample(struct writing *w, const struct tsm_pb_field *f)
 {
-    const struct tsm_field field = {.name = FIELD, .type = TSM_FLOAT};
-    size_t rest = TSM_FIELD_SEPARATOR.n + FIELD.n;
-    size_t length = w->series.measurement.n + w->length + rest;
-    bool expressed = false;
-    tsm_buf_reset(&w->key);
-    tsm_buf_reset(&w->sorted);
-    /* Escapes may double the length. */
-    if (2 * length <= TSM_KEY_MAX && tsm_line_make_usual_key(&w->key, &w->series)) {
-        w->key_bytes += w->key.len;
-        return NULL;
-    }
-    if (length <= TSM_KEY_MAX) {
-        expressed = tsm_line_make_key(&w->key, &w->series);
-        length = w->key.len + rest;
-        w->key_bytes += w->key.len;
-    }
-    const struct tsm_point p = {.raw_key = tsm_buf_view(&w->key), .nfields = 1};
-    if (length > TSM_KEY_MAX)
-        tsm_err_set(err, TSM_EPARSE, "max key length exceeded: %zu > %d", length, TSM_KEY_MAX);
-    else if (!expressed || !tsm_line_fits(&p, &field))
-        tsm_line_misfit(p.raw_key, err);
-    else if (tsm_line_key(p.raw_key, &w->sorted, err) == TSM_OK)
-        return NULL;
-    return err->msg;
-}
-
-static void add_sample(struct writing *w, const struct tsm_pb_field *f, struct tsm_str key,
-                       uint64_t hash)
-{
-    struct tsm_points *out = w->out;
     struct sample s;
     int64_t t;
     if (!read_sample(f, &s)) {
@@ -321,17 +279,8 @@ static void add_sample(struct writing *w, const struct tsm_pb_field *f, struct t
                t > TSM_TIME_MAX) {
         drop(w, 1, "time outside range");
     } else {
-        TSM_GROW(out->points, out->n + 1, out->cap);
-        TSM_GROW(out->fields, out->nfields + 1, out->capfields);
-        out->points[out->n] = (struct tsm_point){.raw_key = key,
-                                                 .hash = hash,
-                                                 .time = t,
-                                                 .first_field = (uint32_t)out->nfields,
-                                                 .nfields = 1,
-                                                 .line = (uint32_t)out->n + 1,
-                                                 .text = key};
-        out->n++;
-        out->fields[out->nfields++] = (struct tsm_field){FIELD, TSM_FLOAT, {.f = s.value.f}};
+        tsm_decoded_field(&w->d, (struct tsm_field){FIELD, TSM_FLOAT, {.f = s.value.f}});
+        tsm_decoded_point(&w->d, t);
     }
 }
 
@@ -341,18 +290,17 @@ static void take_series(struct writing *w, struct tsm_str series)
     struct tsm_pb_field f;
     struct tsm_err why;
     uint64_t samples = 0;
-    const char *fault = !look_at_series(w, &r, &samples) ? "malformed series"
-                        : samples                        ? make_key(w, &why)
-                                                         : NULL;
+    const char *fault = look_at_series(w, &r, &samples) ? NULL : "malformed series";
+    if (!fault && samples &&
+        tsm_decoded_series(&w->d, &w->series, w->length, FIELD, &why) != TSM_OK)
+        fault = why.msg;
     if (fault)
         drop(w, samples ? samples : 1, fault);
     if (fault || !samples)
         return;
-    struct tsm_str key = tsm_arena_str(&w->out->arena, tsm_buf_view(&w->key));
-    uint64_t hash = tsm_hash(key);
     while (next_field(&r, &f) > 0)
         if (f.number == SERIES_SAMPLES)
-            add_sample(w, &f, key, hash);
+            add_sample(w, &f);
 }
 
 /* Takes the symbols, which may stand behind the series. The two versions share no field number, so
@@ -385,23 +333,19 @@ int tsm_prometheus_write(enum tsm_prometheus_version version, struct tsm_str mes
                          struct tsm_points *out, struct tsm_prometheus_dropped *dropped,
                          struct tsm_err *err)
 {
-    struct writing w = {.second = version == TSM_PROMETHEUS_2, .out = out, .dropped = dropped};
+    struct writing w = {.second = version == TSM_PROMETHEUS_2,
+                        .d = {.out = out, .most = NAMES_MOST},
+                        .dropped = dropped};
     struct tsm_pb_reader r = reader(message);
     struct tsm_pb_field f;
     *dropped = (struct tsm_prometheus_dropped){0};
     int rc = look_at_request(&w, message, err);
-    while (rc == TSM_OK && next_field(&r, &f) > 0) {
+    while (rc == TSM_OK && w.d.bytes <= w.d.most && next_field(&r, &f) > 0)
         if (f.number == (w.second ? REQUEST_2_SERIES : REQUEST_SERIES))
             take_series(&w, f.bytes);
-        if (w.key_bytes > KEYS_MOST)
-            rc = tsm_err_set(err, TSM_ELIMIT, "the series have over %d bytes of labels", KEYS_MOST);
-    }
-    tsm_buf_release(&w.key);
-    tsm_buf_release(&w.sorted);
     tsm_free(w.symbols);
     tsm_free(w.series.tags);
-    int held = tsm_account_check(err);
-    return held != TSM_OK ? held : rc;
+    return tsm_decoded_end(&w.d, rc, err);
 }
 
 /* ---- reading: the question ------------------------------------------------------------------- */

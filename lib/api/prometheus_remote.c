@@ -72,40 +72,40 @@ static bool is_encoding(const struct tsm_request *r, const char *name)
     return r->content_encoding.n == strlen(name) && begins(r->content_encoding, name);
 }
 
-/* Without these headers a sender of 2.0 takes a 204 for that of a receiver of 1.0. */
-static void tell_written(struct tsm_request *r, uint64_t samples)
+static void add_count(struct tsm_request *r, const char *header, uint64_t n)
 {
-    tsm_request_header(r, "X-Prometheus-Remote-Write-Samples-Written",
-                       tsm_str_of(tsm_arena_printf(&r->arena, "%" PRIu64, samples)));
-    tsm_request_header(r, "X-Prometheus-Remote-Write-Histograms-Written", TSM_STR("0"));
-    tsm_request_header(r, "X-Prometheus-Remote-Write-Exemplars-Written", TSM_STR("0"));
+    tsm_request_header(r, header, tsm_str_of(tsm_arena_printf(&r->arena, "%" PRIu64, n)));
 }
 
-/* Makes the write a partial one. In 1.0 exemplars and values that are not finite do not, as in
- * influxd: every series ends with such a value. 2.0 forbids a success then. */
-static void withhold(struct tsm_request *r, enum tsm_prometheus_version version,
-                     const struct tsm_prometheus_dropped *d)
+/* Without these headers a sender of 2.0 takes a 204 for that of a receiver of 1.0. Prometheus logs
+ * an error for any sample that they leave out, also with 204 and 1.0. But every series ends with a
+ * NaN. So those count as written: the gap stands for them. */
+static bool tell_written(struct tsm_request *r, const struct tsm_write_result *result,
+                         uint64_t stored)
+{
+    const struct tsm_api_call *call = tsm_call(r);
+    add_count(r, "X-Prometheus-Remote-Write-Samples-Written",
+              result->code == TSM_OK ? stored + call->gaps : 0);
+    add_count(r, "X-Prometheus-Remote-Write-Histograms-Written", 0);
+    add_count(r, "X-Prometheus-Remote-Write-Exemplars-Written", 0);
+    if (call->gaps)
+        add_count(r, "X-Tsm-Samples-Not-Finite", call->gaps);
+    return false;
+}
+
+/* Makes the write a partial one. Exemplars and values that are not finite do not, as in influxd. */
+static void withhold(struct tsm_request *r, const struct tsm_prometheus_dropped *d)
 {
     struct tsm_api_call *call = tsm_call(r);
-    struct tsm_buf text = {0};
-    const struct {
-        uint64_t n;
-        const char *why;
-    } kinds[] = {
+    const struct tsm_write_loss losses[] = {
         {d->invalid, d->cause.msg},
-        {version == TSM_PROMETHEUS_2 ? d->not_finite : 0, "NaN and infinities cannot be stored"},
         {d->histograms, "native histograms cannot be stored"},
-        {version == TSM_PROMETHEUS_2 ? d->exemplars : 0, "exemplars cannot be stored"},
     };
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
-        if (kinds[i].n)
-            tsm_buf_printf(&text, "%s%s (%" PRIu64 ")", text.len ? "; " : "", kinds[i].why,
-                           kinds[i].n);
-        call->withheld += kinds[i].n;
-    }
-    if (text.len)
-        call->withheld_cause = tsm_arena_str(&r->arena, tsm_buf_view(&text)).p;
-    tsm_buf_release(&text);
+    call->withheld_cause = tsm_write_losses(r, losses, sizeof losses / sizeof *losses);
+    call->withheld = d->invalid + d->histograms;
+    call->gaps = d->not_finite;
+    if (call->withheld)
+        tsm_write_log_loss(r, call->withheld, tsm_str_of(call->withheld_cause));
     TSM_API_COUNT(call->api, prometheus_not_finite, d->not_finite);
     TSM_API_COUNT(call->api, prometheus_exemplars, d->exemplars);
 }
@@ -130,15 +130,15 @@ static bool read_points(struct tsm_request *r, struct tsm_points *points)
     if (r->body.len >= TSM_SPARES_BODY)
         tsm_spares_take_points(tsm_call(r)->api->spares, points);
     int rc = tsm_prometheus_write(version, tsm_buf_view(&r->body), points, &dropped, &err);
-    tsm_call(r)->tell_stored = tell_written;
+    tsm_call(r)->answer = tell_written;
     if (rc == TSM_OK)
-        withhold(r, version, &dropped);
+        withhold(r, &dropped);
     else if (rc == TSM_EUSAGE)
         tsm_request_error(r, TSM_HTTP_UNSUPPORTED_MEDIA_TYPE, "%s", err.msg);
     else if (rc == TSM_EPARSE && foreign)
         unsupported(r);
     else
-        refuse(r, rc, &err);
+        tsm_write_undecoded(r, rc, &err);
     return rc == TSM_OK;
 }
 

@@ -15,6 +15,7 @@ enum {
     METRICS = TSM_API_METRICS,
     QUIET = TSM_API_QUIET,
     WRITES = TSM_API_WRITES,
+    OTLP = TSM_API_OTLP,
 };
 
 /* The methods of a path stand in the order of influxd's Allow header. */
@@ -34,6 +35,8 @@ static const struct tsm_route routes[] = {
     {"DELETE", "/api/v2/buckets/", LOGIN | BELOW | WAITS, tsm_api_buckets},
     {"GET", "/api/v2/buckets/", LOGIN | BELOW | WAITS, tsm_api_buckets},
     {"PATCH", "/api/v2/buckets/", LOGIN | BELOW | BODY | WAITS, tsm_api_buckets},
+    {"POST", "/api/v3/write_lp", LOGIN | BODY | WAITS | WRITES, tsm_api_write_v3},
+    {"POST", "/v1/metrics", LOGIN | BODY | WAITS | WRITES | OTLP, tsm_api_otlp_metrics},
     {"POST", "/api/v1/prom/write", LOGIN | BODY | WAITS, tsm_api_prometheus_write},
     {"POST", "/api/v1/prom/read", LOGIN | BODY | WAITS, tsm_api_prometheus_read},
     {"POST", "/api/v2/query", 0, tsm_api_flux},
@@ -43,6 +46,7 @@ static const struct tsm_route routes[] = {
     {"GET", "/status", PING, tsm_api_status},
     {"GET", "/health", PING, tsm_api_health},
     {"OPTIONS", "/health", 0, tsm_api_preflight},
+    {"GET", "/ready", PING, tsm_api_ready},
     {"GET", "/metrics", METRICS | GZIP, tsm_api_metrics},
     {"GET", "/debug/vars", METRICS | WAITS | GZIP | QUIET, tsm_api_vars},
     {"GET", "/debug/requests", LOGIN | WAITS | GZIP | QUIET, tsm_api_requests},

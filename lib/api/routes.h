@@ -11,6 +11,9 @@ struct tsm_routes tsm_api_routes(void);
 /* write.c */
 void tsm_api_write(struct tsm_request *r);
 void tsm_api_write_v2(struct tsm_request *r);
+void tsm_api_write_v3(struct tsm_request *r);
+/* otlp_route.c */
+void tsm_api_otlp_metrics(struct tsm_request *r);
 /* query.c */
 void tsm_api_query(struct tsm_request *r);
 /* bucket_routes.c, bucket_delete.c */
@@ -30,6 +33,7 @@ void tsm_api_preflight(struct tsm_request *r);
 void tsm_api_ping(struct tsm_request *r);
 void tsm_api_status(struct tsm_request *r);
 void tsm_api_health(struct tsm_request *r);
+void tsm_api_ready(struct tsm_request *r);
 /* Appends the server's warnings to the message of its health. The code stays. */
 void tsm_api_add_warnings(struct tsm_request *r, struct tsm_err *err);
 void tsm_api_flux(struct tsm_request *r);

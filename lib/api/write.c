@@ -1,6 +1,6 @@
 /*
- * api/write.c: /write and /api/v2/write: line protocol to points, and the points to the
- * service.
+ * api/write.c: /write, /api/v2/write and /api/v3/write_lp: line protocol to points, and the points
+ * to the service.
  *
  * The points borrow from the body. Both go to the service. When the points are durable
  * answer() decides the answer: 204, or 400 when points were rejected.
@@ -24,6 +24,7 @@
 #include "api/routes.h"
 #include "api/spares.h"
 #include "query/context/access.h"
+#include "result/cell_text.h"
 
 #include "base/banned.h"
 
@@ -38,21 +39,25 @@ enum {
 
 struct reject {
     uint32_t line;
+    struct tsm_str text;
     size_t from, n; /* of the message in texts */
 };
 
 struct write {
     struct tsm_request *r;
+    int64_t unit; /* of timestamps; 0: each has the one that its size suggests */
+    bool third;   /* errors have the form of InfluxDB 3, */
+    bool whole;   /* and an invalid line keeps the others from being stored */
     struct tsm_points points;
     struct reject *rejects;
     size_t nrejects, caprejects;
     struct tsm_buf texts;
 };
 
-static void add_reject(struct write *w, uint32_t line, size_t from)
+static void add_reject(struct write *w, uint32_t line, struct tsm_str text, size_t from)
 {
     TSM_GROW(w->rejects, w->nrejects + 1, w->caprejects);
-    w->rejects[w->nrejects++] = (struct reject){line, from, w->texts.len - from};
+    w->rejects[w->nrejects++] = (struct reject){line, text, from, w->texts.len - from};
 }
 
 static bool is_enough(const struct write *w)
@@ -64,11 +69,10 @@ static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char 
 {
     struct write *w = ctx;
     size_t from = w->texts.len;
-    (void)text;
     if (is_enough(w))
         return;
     tsm_buf_puts(&w->texts, cause);
-    add_reject(w, line, from);
+    add_reject(w, line, text, from);
 }
 
 /* Removes the points that have an invalid series key. */
@@ -88,7 +92,7 @@ static void check_keys(struct write *w)
                 size_t from = w->texts.len;
                 if (!is_enough(w)) {
                     tsm_line_error(&w->texts, p->text, err.msg);
-                    add_reject(w, p->line, from);
+                    add_reject(w, p->line, p->text, from);
                 }
                 continue;
             }
@@ -108,16 +112,53 @@ static int compare_rejects(const void *x, const void *y)
     return (a->line > b->line) - (a->line < b->line);
 }
 
+/* As InfluxDB 3 names a line that it rejects. NULL: some lines that only the service knows. */
+static void describe(struct tsm_buf *out, const struct reject *line, struct tsm_str message)
+{
+    tsm_buf_printf(out, "{\"line_number\":%u,\"original_line\":", line ? line->line : 0);
+    tsm_json_string(out, line ? line->text : TSM_STR(""));
+    tsm_buf_puts(out, ",\"error_message\":");
+    tsm_json_string(out, message);
+    tsm_buf_byte(out, '}');
+}
+
 /* Joins the messages, in the order of the lines that they are about. */
 static void join_rejects(struct write *w)
 {
     struct tsm_buf *out = &tsm_call(w->r)->parse_errors;
     tsm_sort(w->rejects, w->nrejects, sizeof *w->rejects, compare_rejects);
-    for (size_t i = 0; i < w->nrejects; i++) {
+    for (size_t i = 0; i < (w->whole ? 1 : w->nrejects); i++) {
+        const struct reject *line = &w->rejects[i];
+        struct tsm_str message = tsm_str((const char *)w->texts.data + line->from, line->n);
         if (i)
-            tsm_buf_byte(out, '\n');
-        tsm_buf_add(out, w->texts.data + w->rejects[i].from, w->rejects[i].n);
+            tsm_buf_byte(out, w->third ? ',' : '\n');
+        if (w->third)
+            describe(out, line, message);
+        else
+            tsm_buf_str(out, message);
     }
+}
+
+const char *tsm_write_losses(struct tsm_request *r, const struct tsm_write_loss *list, size_t n)
+{
+    const char *text = NULL;
+    for (size_t i = 0; i < n; i++)
+        if (list[i].n)
+            text = tsm_arena_printf(&r->arena, "%s%s%s (%" PRIu64 ")", text ? text : "",
+                                    text ? "; " : "", list[i].cause, list[i].n);
+    return text;
+}
+
+void tsm_write_log_loss(struct tsm_request *r, uint64_t points, struct tsm_str cause)
+{
+    int64_t minute = tsm_monotonic() / TSM_MINUTE + 1;
+    struct tsm_buf text = {0};
+    if (!r->opt->log || atomic_exchange(&tsm_call(r)->api->loss_logged, minute) == minute)
+        return;
+    tsm_buf_printf(&text, "%s: %" PRIu64 " points are rejected: ", r->route->path, points);
+    tsm_utf8_line(&text, cause);
+    r->opt->log(r->opt->log_ctx, tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
 }
 
 /* ---- answers --------------------------------------------------------------------------------- */
@@ -130,6 +171,44 @@ static void partial(struct tsm_request *r, struct tsm_str reason, uint64_t dropp
     tsm_buf_printf(&text, " dropped=%" PRIu64, dropped);
     tsm_request_error_text(r, TSM_HTTP_BAD_REQUEST, tsm_buf_view(&text));
     tsm_buf_release(&text);
+}
+
+/* InfluxDB 3's clients know these texts. whole: nothing was stored. */
+static void list_lines(struct tsm_request *r, bool whole)
+{
+    const char *error = whole ? "parsing failed for write_lp endpoint"
+                              : "partial write of line protocol occurred";
+    tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", error);
+    r->type = "application/json";
+    tsm_buf_reset(&r->text);
+    tsm_buf_printf(&r->text, "{\"error\":\"%s\",\"data\":%s", error, whole ? "" : "[");
+    tsm_buf_str(&r->text, tsm_buf_view(&tsm_call(r)->parse_errors));
+    tsm_buf_puts(&r->text, whole ? "}\n" : "]}\n");
+}
+
+static bool answer_v3(struct tsm_request *r, const struct tsm_write_result *result, uint64_t stored)
+{
+    struct tsm_api_call *call = tsm_call(r);
+    if (result->code != TSM_OK || (stored == call->points && !call->parse_errors.len))
+        return false;
+    if (stored < call->points) {
+        const char *cause = call->withheld ? call->withheld_cause : result->first_cause;
+        tsm_buf_puts(&call->parse_errors, call->parse_errors.len ? "," : "");
+        describe(&call->parse_errors, NULL,
+                 tsm_str_of(tsm_arena_printf(&r->arena, "%s dropped=%" PRIu64, cause,
+                                             call->points - stored)));
+    }
+    list_lines(r, false);
+    return true;
+}
+
+void tsm_write_undecoded(struct tsm_request *r, int rc, const struct tsm_err *err)
+{
+    if (rc == TSM_EBUSY)
+        tsm_request_lacks_memory(r, err->msg);
+    else
+        tsm_request_error(r, rc == TSM_ELIMIT ? TSM_HTTP_CONTENT_TOO_LARGE : TSM_HTTP_BAD_REQUEST,
+                          "%s", err->msg);
 }
 
 static void no_database(struct tsm_request *r, const char *message)
@@ -152,6 +231,9 @@ static void refuse(struct tsm_request *r, int code, const char *message)
         tsm_request_busy(r, message);
     else
         tsm_request_failed(r, code, message);
+    if ((r->route->needs & TSM_API_OTLP) && r->status == TSM_HTTP_INTERNAL_SERVER_ERROR &&
+        reason != TSM_REASON_NO_POLICY)
+        r->status = TSM_HTTP_GATEWAY_TIMEOUT; /* its senders drop a batch at 500 */
 }
 
 static void answer(struct tsm_request *r, const struct tsm_write_result *result)
@@ -160,8 +242,7 @@ static void answer(struct tsm_request *r, const struct tsm_write_result *result)
     struct tsm_api *api = call->api;
     uint64_t rejected = result->rejected + call->withheld;
     uint64_t stored = call->points - (rejected < call->points ? rejected : call->points);
-    if (call->tell_stored)
-        call->tell_stored(r, result->code == TSM_OK ? stored : 0);
+    bool answered = call->answer && call->answer(r, result, stored);
     if (result->code == TSM_OK) {
         tsm_call_add_index(r);
         if (api->service->leads && tsm_parameter(&r->url, TSM_STR("map")).n)
@@ -170,6 +251,8 @@ static void answer(struct tsm_request *r, const struct tsm_write_result *result)
                 tsm_str_of(api->service->leads(api->service->ctx) ? "leader" : "follower"));
         TSM_API_COUNT(api, points_written, stored);
         TSM_API_COUNT(api, points_dropped, rejected);
+        if (answered)
+            return;
         if (rejected || call->parse_errors.len)
             tsm_call_add_reason(r, result->expired && !call->withheld ? TSM_REASON_EXPIRED
                                                                       : TSM_REASON_NONE);
@@ -238,12 +321,22 @@ static bool is_consistency(struct tsm_str level)
     return false;
 }
 
+/* As InfluxDB 3: seconds up to the year 2128, and so on. */
+static void guess_units(struct tsm_points *points)
+{
+    for (size_t i = 0; i < points->n; i++) {
+        int64_t *t = &points->points[i].time;
+        int64_t size = *t == TSM_TIME_OPEN ? INT64_MAX : llabs(*t) / TSM_SEC;
+        *t *= size < 5 ? TSM_SEC : size < 5000 ? TSM_MSEC : size < 5000000 ? TSM_USEC : 1;
+    }
+}
+
 /* Parses the body. False: there is nothing to write, and an answer has been set. */
-static bool parse(struct write *w, int64_t unit)
+static bool parse(struct write *w)
 {
     struct tsm_request *r = w->r;
     struct tsm_api_call *call = tsm_call(r);
-    struct tsm_line_options opt = {.unit = unit, .now = TSM_TIME_OPEN};
+    struct tsm_line_options opt = {.unit = w->unit ? w->unit : 1, .now = TSM_TIME_OPEN};
     TSM_API_COUNT(call->api, write_bytes, r->body.len);
     if (r->body.len >= TSM_SPARES_BODY)
         tsm_spares_take_points(call->api->spares, &w->points);
@@ -259,7 +352,13 @@ static bool parse(struct write *w, int64_t unit)
     check_keys(w);
     if (w->nrejects)
         join_rejects(w);
+    if (!w->unit)
+        guess_units(&w->points);
     call->points = w->points.n;
+    if (w->third && w->nrejects && (w->whole || w->points.n == 0)) {
+        list_lines(r, w->whole);
+        return false;
+    }
     if (w->points.n == 0 && call->parse_errors.len) {
         tsm_request_error_text(r, TSM_HTTP_BAD_REQUEST, tsm_buf_view(&call->parse_errors));
         return false;
@@ -435,7 +534,8 @@ static void withhold(void *ctx, uint32_t line, struct tsm_str text, const char *
 {
     struct tsm_request *r = ctx;
     (void)line, (void)text;
-    if (tsm_call(r)->withheld++ == 0)
+    tsm_call(r)->withheld++;
+    if (!tsm_call(r)->withheld_cause)
         tsm_call(r)->withheld_cause = tsm_arena_str(&r->arena, tsm_str_of(cause)).p;
 }
 
@@ -516,7 +616,7 @@ void tsm_write_points(struct tsm_request *r, struct tsm_str database, struct tsm
                       struct tsm_points *points)
 {
     tsm_call(r)->points = points->n + tsm_call(r)->withheld;
-    if (has_policy(r, database, rp) && (points->n || tsm_call(r)->tell_stored)) {
+    if (has_policy(r, database, rp) && (points->n || tsm_call(r)->answer)) {
         hand_to_service(r, database, rp, points);
         return;
     }
@@ -526,10 +626,10 @@ void tsm_write_points(struct tsm_request *r, struct tsm_str database, struct tsm
     tsm_write_finish(r);
 }
 
-static void run(struct tsm_request *r, struct tsm_str database, struct tsm_str rp, int64_t unit)
+static void run(struct write w, struct tsm_str database, struct tsm_str rp)
 {
-    struct write w = {.r = r};
-    bool go_on = !r->status && tsm_write_allowed(r, database) && parse(&w, unit);
+    struct tsm_request *r = w.r;
+    bool go_on = !r->status && tsm_write_allowed(r, database) && parse(&w);
     tsm_free(w.rejects);
     tsm_buf_release(&w.texts);
     if (go_on) {
@@ -562,7 +662,8 @@ void tsm_api_write(struct tsm_request *r)
                           tsm_buf_cstr(&name));
         tsm_buf_release(&name);
     }
-    run(r, tsm_parameter(&r->url, TSM_STR("db")), tsm_parameter(&r->url, TSM_STR("rp")), unit);
+    run((struct write){.r = r, .unit = unit}, tsm_parameter(&r->url, TSM_STR("db")),
+        tsm_parameter(&r->url, TSM_STR("rp")));
 }
 
 void tsm_api_write_v2(struct tsm_request *r)
@@ -593,5 +694,41 @@ void tsm_api_write_v2(struct tsm_request *r)
             tsm_buf_cstr(&name));
     }
     tsm_buf_release(&name);
-    run(r, database, rp, unit);
+    run((struct write){.r = r, .unit = unit}, database, rp);
+}
+
+/* False: there is no such precision. */
+static bool read_precision(struct tsm_str name, int64_t *unit)
+{
+    static const char *const names[][2] = {{"", "auto"},
+                                           {"s", "second"},
+                                           {"ms", "millisecond"},
+                                           {"us", "microsecond"},
+                                           {"ns", "nanosecond"}};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (tsm_str_eq(name, tsm_str_of(names[i][0])) ||
+            tsm_str_eq(name, tsm_str_of(names[i][1]))) {
+            *unit = i ? tsm_precision_unit(tsm_str_of(names[i][0])) : 0;
+            return true;
+        }
+    return false;
+}
+
+/* The parameter no_sync allows an earlier answer than ours, and so has no effect. */
+void tsm_api_write_v3(struct tsm_request *r)
+{
+    struct tsm_bucket to = tsm_bucket_of(tsm_parameter(&r->url, TSM_STR("db")));
+    struct tsm_str partly = tsm_parameter(&r->url, TSM_STR("accept_partial"));
+    struct write w = {.r = r, .third = true, .whole = tsm_str_eq(partly, TSM_STR("false"))};
+    if (tsm_write_waits(r, to.database, to.rp))
+        return;
+    tsm_write_begin(r);
+    tsm_call(r)->answer = answer_v3;
+    if (!read_precision(tsm_parameter(&r->url, TSM_STR("precision")), &w.unit))
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST,
+                          "invalid precision (use auto, second, millisecond, microsecond or "
+                          "nanosecond)");
+    else if (partly.n && !w.whole && !tsm_str_eq(partly, TSM_STR("true")))
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "invalid accept_partial (use true or false)");
+    run(w, to.database, to.rp);
 }

@@ -28,4 +28,18 @@ void tsm_write_points(struct tsm_request *r, struct tsm_str database, struct tsm
                       struct tsm_points *points);
 void tsm_write_finish(struct tsm_request *r);
 
+/* For decoders of other forms than lines. */
+
+struct tsm_write_loss {
+    uint64_t n;
+    const char *cause;
+};
+
+/* Lists those that have occurred, in the request's arena. NULL: none has. */
+const char *tsm_write_losses(struct tsm_request *r, const struct tsm_write_loss *list, size_t n);
+/* Logs at most one line a minute: senders hardly show what they are told. */
+void tsm_write_log_loss(struct tsm_request *r, uint64_t points, struct tsm_str cause);
+/* Answers after a decoder has failed. */
+void tsm_write_undecoded(struct tsm_request *r, int rc, const struct tsm_err *err);
+
 #endif

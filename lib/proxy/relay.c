@@ -97,11 +97,10 @@ static size_t join_parameters(struct tsm_request *r, bool for_sink,
     return n;
 }
 
-struct tsm_str tsm_relay_credentials(const struct tsm_request *r, struct tsm_buf *scratch)
+struct tsm_str tsm_relay_credentials(struct tsm_request *r, struct tsm_buf *scratch)
 {
-    struct tsm_str user = tsm_parameter(&r->url, TSM_STR("u")),
-                   password = tsm_parameter(&r->url, TSM_STR("p"));
-    if (!user.n || !password.n)
+    struct tsm_str user, password;
+    if (!tsm_call_password(r, &user, &password))
         return r->authorization;
     tsm_token_basic(scratch, user, password);
     return tsm_buf_view(scratch);

@@ -1,0 +1,463 @@
+/*
+ * api/otlp.c: walks from resources over scopes and metrics to data points. Fields may come in any
+ * order, so a message is read twice: for what it says itself, and for the messages below it.
+ */
+#include "api/otlp.h"
+
+#include <math.h>
+
+#include "base/bytes.h"
+#include "base/map.h"
+#include "base/num.h"
+#include "base/time.h"
+#include "api/decoded.h"
+#include "api/otlp_tags.h"
+#include "base/banned.h"
+
+enum {
+    REQUEST_RESOURCE = TSM_OTLP_BYTES(1),
+    GROUP_ORIGIN = TSM_OTLP_BYTES(1), /* of ResourceMetrics and ScopeMetrics */
+    GROUP_MEMBER = TSM_OTLP_BYTES(2),
+    RESOURCE_ATTRIBUTE = TSM_OTLP_BYTES(1),
+    SCOPE_NAME = TSM_OTLP_BYTES(1),
+    SCOPE_VERSION = TSM_OTLP_BYTES(2),
+    SCOPE_ATTRIBUTE = TSM_OTLP_BYTES(3),
+    METRIC_NAME = TSM_OTLP_BYTES(1),
+    METRIC_UNIT = TSM_OTLP_BYTES(3),
+    GAUGE = TSM_OTLP_BYTES(5),
+    SUM = TSM_OTLP_BYTES(7),
+    HISTOGRAM = TSM_OTLP_BYTES(9),
+    EXPONENTIAL = TSM_OTLP_BYTES(10),
+    SUMMARY = TSM_OTLP_BYTES(11),
+    METRIC_METADATA = TSM_OTLP_BYTES(12),
+    DATA_POINT = TSM_OTLP_BYTES(1),
+    DATA_TEMPORALITY = TSM_OTLP_VARINT(2),
+    DATA_MONOTONIC = TSM_OTLP_VARINT(3),
+    POINT_START = TSM_OTLP_FIXED(2),
+    POINT_TIME = TSM_OTLP_FIXED(3),
+    POINT_ATTRIBUTE = TSM_OTLP_BYTES(7), /* not of a histogram */
+    POINT_FLAGS = TSM_OTLP_VARINT(8),    /* likewise */
+    POINT_COUNT = TSM_OTLP_FIXED(4),     /* not of a number */
+    POINT_SUM = TSM_OTLP_FIXED(5),       /* likewise */
+    NUMBER_DOUBLE = TSM_OTLP_FIXED(4),
+    NUMBER_EXEMPLAR = TSM_OTLP_BYTES(5),
+    NUMBER_INT = TSM_OTLP_FIXED(6),
+    HISTOGRAM_COUNTS = 6, /* these two are packed or not */
+    HISTOGRAM_BOUNDS = 7,
+    HISTOGRAM_EXEMPLAR = TSM_OTLP_BYTES(8),
+    HISTOGRAM_ATTRIBUTE = TSM_OTLP_BYTES(9),
+    HISTOGRAM_FLAGS = TSM_OTLP_VARINT(10),
+    HISTOGRAM_MIN = TSM_OTLP_FIXED(11),
+    HISTOGRAM_MAX = TSM_OTLP_FIXED(12),
+    SUMMARY_QUANTILE = TSM_OTLP_BYTES(6),
+    QUANTILE_RANK = TSM_OTLP_FIXED(1),
+    QUANTILE_VALUE = TSM_OTLP_FIXED(2),
+};
+enum { DELTA = 1, CUMULATIVE = 2 };
+enum { NO_RECORDED_VALUE = 1 };  /* a flag */
+enum { NAMES_MOST = 256 << 20 }; /* bytes; see api/decoded.h */
+enum { BOUNDS_MOST = 10000, WORD = 8 };
+
+#define START TSM_STR("start_time_unix_nano")
+
+/* The fields of a data point that are no lists. Those of 8 bytes are kept as they came; p NULL:
+ * missing. */
+struct point {
+    struct tsm_str start, time, value, count, sum, min, max;
+    bool integer;
+    uint64_t flags, exemplars;
+};
+
+struct walk {
+    struct tsm_otlp_reading r;
+    struct tsm_decoded d;
+    struct tsm_otlp_dropped *dropped;
+    struct tsm_otlp_tags own, resource, library, scope, all;
+    struct tsm_map deltas; /* from key and time to a point */
+    /* The metric at hand: */
+    struct tsm_str name;
+    uint32_t kind;
+    bool counter, delta;
+    /* The bounds or quantiles of the data point at hand, and the value for each: */
+    struct tsm_buf bounds, values;
+    /* The last bounds that were printed. Most points have those of the one before. */
+    struct tsm_buf named;
+    struct tsm_str *names, longest;
+};
+
+static inline uint32_t next(struct walk *w, struct tsm_str *message, struct tsm_pb_field *f)
+{
+    return w->d.bytes > w->d.most ? 0 : tsm_otlp_next(&w->r, message, f);
+}
+
+static uint64_t word(struct tsm_str s)
+{
+    return s.p ? tsm_get_le64((const uint8_t *)s.p) : 0;
+}
+
+static double real(struct tsm_str s)
+{
+    union {
+        uint64_t bits;
+        double f;
+    } v = {word(s)};
+    return v.f;
+}
+
+static struct tsm_str item(const struct tsm_buf *list, size_t i)
+{
+    return tsm_str((const char *)list->data + i * WORD, WORD);
+}
+
+static void reject(struct walk *w, const char *cause)
+{
+    if (w->dropped->invalid++ == 0)
+        tsm_decoded_blame(&w->dropped->cause, w->name, cause);
+}
+
+/* For tags that were joined, and became no key. */
+static void count_tags(struct walk *w, const struct tsm_otlp_tags *t)
+{
+    w->d.bytes += tsm_min_u64(t->length, TSM_KEY_MAX);
+}
+
+/* ---- reading a data point -------------------------------------------------------------------- */
+
+static void read_quantile(struct walk *w, struct tsm_str quantile)
+{
+    static const char zero[WORD];
+    const char *rank = zero, *value = zero;
+    struct tsm_pb_field f;
+    for (uint32_t id; (id = next(w, &quantile, &f));)
+        if (id == QUANTILE_RANK)
+            rank = f.bytes.p;
+        else if (id == QUANTILE_VALUE)
+            value = f.bytes.p;
+    tsm_buf_add(&w->bounds, rank, WORD);
+    tsm_buf_add(&w->values, value, WORD);
+}
+
+static void read_of_histogram(struct walk *w, uint32_t id, const struct tsm_pb_field *f,
+                              struct point *p)
+{
+    if (f->number == HISTOGRAM_COUNTS || f->number == HISTOGRAM_BOUNDS) {
+        w->r.ended |= f->bytes.n % WORD != 0;
+        tsm_buf_str(f->number == HISTOGRAM_COUNTS ? &w->values : &w->bounds, f->bytes);
+    } else if (id == HISTOGRAM_MIN) {
+        p->min = f->bytes;
+    } else if (id == HISTOGRAM_MAX) {
+        p->max = f->bytes;
+    }
+    p->exemplars += id == HISTOGRAM_EXEMPLAR;
+}
+
+static void read_point(struct walk *w, struct tsm_str message, struct point *p)
+{
+    bool histogram = w->kind == HISTOGRAM, number = !histogram && w->kind != SUMMARY;
+    struct tsm_pb_field f;
+    tsm_buf_reset(&w->bounds);
+    tsm_buf_reset(&w->values);
+    for (uint32_t id; (id = next(w, &message, &f));) {
+        if (id == (histogram ? HISTOGRAM_ATTRIBUTE : POINT_ATTRIBUTE)) {
+            tsm_otlp_tags_read(&w->own, &w->r, f.bytes);
+        } else if (id == POINT_START) {
+            p->start = f.bytes;
+        } else if (id == POINT_TIME) {
+            p->time = f.bytes;
+        } else if (id == (histogram ? HISTOGRAM_FLAGS : POINT_FLAGS)) {
+            p->flags = f.value;
+        } else if (number && (id == NUMBER_DOUBLE || id == NUMBER_INT)) {
+            p->value = f.bytes;
+            p->integer = id == NUMBER_INT;
+        } else if (number) {
+            p->exemplars += id == NUMBER_EXEMPLAR;
+        } else if (id == POINT_COUNT) {
+            p->count = f.bytes;
+        } else if (id == POINT_SUM) {
+            p->sum = f.bytes;
+        } else if (histogram) {
+            read_of_histogram(w, id, &f, p);
+        } else if (id == SUMMARY_QUANTILE) {
+            read_quantile(w, f.bytes);
+        }
+    }
+}
+
+/* Why it cannot be stored, apart from its key; NULL: it can. */
+static const char *find_fault(const struct walk *w, const struct point *p)
+{
+    size_t bounds = w->bounds.len / WORD, values = w->values.len / WORD;
+    if (!word(p->time) || word(p->time) > TSM_TIME_MAX)
+        return "the time is missing or outside the range";
+    if (p->value.p && !p->integer && !isfinite(real(p->value)))
+        return "NaN and infinities cannot be stored";
+    if (bounds > BOUNDS_MOST)
+        return "more than 10000 buckets or quantiles";
+    if (values && values != bounds && values != bounds + 1)
+        return "the numbers of buckets and bounds do not match";
+    for (size_t i = 0; i < bounds; i++) {
+        double bound = real(item(&w->bounds, i));
+        if (isnan(bound) || (w->kind == HISTOGRAM && i && bound < real(item(&w->bounds, i - 1))))
+            return "the bounds or quantiles are no ascending numbers";
+    }
+    return NULL;
+}
+
+/* ---- its fields ------------------------------------------------------------------------------ */
+
+static void name_bounds(struct walk *w)
+{
+    size_t n = w->bounds.len / WORD;
+    if (w->names && tsm_str_eq(tsm_buf_view(&w->bounds), tsm_buf_view(&w->named)))
+        return;
+    tsm_buf_reset(&w->named);
+    tsm_buf_str(&w->named, tsm_buf_view(&w->bounds));
+    w->names = tsm_realloc_array(w->names, n + 1, sizeof *w->names);
+    w->names[n] = TSM_STR("+Inf");
+    w->longest = START;
+    for (size_t i = 0; i < n; i++) {
+        char text[TSM_NUM_MAX];
+        double bound = real(item(&w->bounds, i));
+        w->names[i] = isinf(bound)
+                          ? tsm_str_of(bound > 0 ? "+Inf" : "-Inf")
+                          : tsm_arena_str(&w->d.out->arena,
+                                          tsm_str(text, tsm_format_float_plain(text, bound)));
+        w->d.bytes += w->names[i].n;
+        if (w->names[i].n > w->longest.n)
+            w->longest = w->names[i];
+    }
+}
+
+static void put_integer(struct walk *w, struct tsm_str name, uint64_t bits)
+{
+    tsm_decoded_field(&w->d, (struct tsm_field){name, TSM_INTEGER, {.i = (int64_t)bits}});
+}
+
+static void put_float(struct walk *w, struct tsm_str name, double value)
+{
+    if (isfinite(value))
+        tsm_decoded_field(&w->d, (struct tsm_field){name, TSM_FLOAT, {.f = value}});
+    else
+        w->dropped->not_finite++;
+}
+
+static void put_fields(struct walk *w, const struct point *p)
+{
+    struct tsm_str name = w->counter ? TSM_STR("counter") : TSM_STR("gauge");
+    if (!p->value.p)
+        put_float(w, TSM_STR("count"), (double)word(p->count));
+    else if (p->integer)
+        put_integer(w, name, word(p->value));
+    else
+        put_float(w, name, real(p->value));
+    if (p->sum.p || w->kind == SUMMARY)
+        put_float(w, TSM_STR("sum"), real(p->sum));
+    if (p->min.p)
+        put_float(w, TSM_STR("min"), real(p->min));
+    if (p->max.p)
+        put_float(w, TSM_STR("max"), real(p->max));
+    double below = 0;
+    for (size_t i = 0; i < w->values.len / WORD; i++) {
+        struct tsm_str value = item(&w->values, i);
+        below += (double)word(value);
+        put_float(w, w->names[i], w->kind == SUMMARY ? real(value) : below);
+    }
+    if (word(p->start))
+        put_integer(w, START, word(p->start));
+}
+
+/* ---- deltas ---------------------------------------------------------------------------------- */
+
+/* Makes *f the field of both deltas. False: there is none. */
+static bool add_field(struct tsm_field *f, const struct tsm_field *earlier)
+{
+    if (f->type != earlier->type || !tsm_str_eq(f->name, earlier->name))
+        return false;
+    if (tsm_str_eq(f->name, START))
+        f->value.i = f->value.i < earlier->value.i ? f->value.i : earlier->value.i;
+    else if (f->type == TSM_INTEGER)
+        return !__builtin_add_overflow(f->value.i, earlier->value.i, &f->value.i);
+    else if (tsm_str_eq(f->name, TSM_STR("min")))
+        f->value.f = fmin(f->value.f, earlier->value.f);
+    else if (tsm_str_eq(f->name, TSM_STR("max")))
+        f->value.f = fmax(f->value.f, earlier->value.f);
+    else
+        f->value.f += earlier->value.f;
+    return f->type == TSM_INTEGER || isfinite(f->value.f);
+}
+
+/* A second point of the same series and time would replace the first, and its amount be lost. */
+static void put_delta(struct walk *w, int64_t time)
+{
+    struct tsm_points *out = w->d.out;
+    char *bytes = tsm_arena_bytes(&w->r.texts, w->d.key.n + sizeof time);
+    memcpy(mempcpy(bytes, w->d.key.p, w->d.key.n), &time, sizeof time);
+    struct tsm_str id = tsm_str(bytes, w->d.key.n + sizeof time);
+    uint64_t hash = tsm_hash(id);
+    uint32_t at = tsm_map_get(&w->deltas, id, hash);
+    if (at == TSM_MAP_NONE) {
+        tsm_map_put(&w->deltas, id, hash, (uint32_t)out->n);
+        tsm_decoded_point(&w->d, time);
+        return;
+    }
+    struct tsm_field *earlier = &out->fields[out->points[at].first_field];
+    struct tsm_field *fields = &out->fields[out->nfields];
+    bool added = w->d.nfields == out->points[at].nfields;
+    for (size_t i = 0; added && i < w->d.nfields; i++)
+        added = add_field(&fields[i], &earlier[i]);
+    if (added)
+        memcpy(earlier, fields, w->d.nfields * sizeof *fields);
+    else
+        reject(w, "two deltas of the same series and time cannot be added up");
+    w->d.nfields = 0;
+}
+
+/* ---- the walk -------------------------------------------------------------------------------- */
+
+static void take_point(struct walk *w, struct tsm_str message)
+{
+    struct point p = {0};
+    struct tsm_err why;
+    read_point(w, message, &p);
+    tsm_otlp_tags_join(&w->all, &w->scope, &w->own);
+    if ((p.flags & NO_RECORDED_VALUE) || (!p.value.p && (w->kind == GAUGE || w->kind == SUM))) {
+        w->dropped->unrecorded++;
+        count_tags(w, &w->all);
+        return;
+    }
+    const struct tsm_series series = {w->name, w->all.list, w->all.n};
+    const char *fault = find_fault(w, &p);
+    if (!fault && w->values.len)
+        name_bounds(w);
+    if (!fault && tsm_decoded_series(&w->d, &series, w->all.length,
+                                     w->values.len ? w->longest : START, &why) != TSM_OK)
+        fault = why.msg;
+    if (fault) {
+        reject(w, fault);
+        count_tags(w, &w->all);
+        return;
+    }
+    w->dropped->exemplars += p.exemplars;
+    put_fields(w, &p);
+    if (w->delta)
+        put_delta(w, (int64_t)word(p.time));
+    else
+        tsm_decoded_point(&w->d, (int64_t)word(p.time));
+}
+
+static void take_data(struct walk *w, struct tsm_str data)
+{
+    struct tsm_str rest = data;
+    struct tsm_pb_field f;
+    uint64_t temporality = 0, monotonic = 0;
+    for (uint32_t id; (w->kind == SUM || w->kind == HISTOGRAM) && (id = next(w, &rest, &f));)
+        if (id == DATA_TEMPORALITY)
+            temporality = f.value;
+        else if (id == DATA_MONOTONIC)
+            monotonic = f.value;
+    w->counter = monotonic && temporality == CUMULATIVE;
+    w->delta = temporality == DELTA;
+    for (uint32_t id; (id = next(w, &data, &f));)
+        if (id == DATA_POINT && w->kind == EXPONENTIAL)
+            w->dropped->exponential++;
+        else if (id == DATA_POINT)
+            take_point(w, f.bytes);
+}
+
+static void take_metric(struct walk *w, struct tsm_str metric)
+{
+    struct tsm_str rest = metric;
+    struct tsm_pb_field f;
+    bool known = false, unknown = false;
+    w->name = TSM_STR("");
+    for (uint32_t id; (id = next(w, &rest, &f));)
+        if (id == METRIC_NAME)
+            w->name = f.bytes;
+    while ((w->kind = next(w, &metric, &f))) {
+        if (w->kind == GAUGE || w->kind == SUM || w->kind == HISTOGRAM || w->kind == EXPONENTIAL ||
+            w->kind == SUMMARY) {
+            take_data(w, f.bytes);
+            known = true;
+        }
+        unknown |= w->kind > METRIC_UNIT && w->kind != METRIC_METADATA;
+    }
+    if (unknown && !known)
+        reject(w, "its type is unknown");
+}
+
+/* Takes the fields of the resource or the scope of a group: of one id as attributes, or with 0 the
+ * scope's name and version. */
+static void read_origin(struct walk *w, struct tsm_str group, uint32_t attribute)
+{
+    struct tsm_str name = {0}, version = {0};
+    struct tsm_pb_field origin, f;
+    for (uint32_t outer; (outer = next(w, &group, &origin));)
+        for (uint32_t id; outer == GROUP_ORIGIN && (id = next(w, &origin.bytes, &f));)
+            if (id == attribute)
+                tsm_otlp_tags_read(&w->own, &w->r, f.bytes);
+            else if (id == SCOPE_NAME)
+                name = f.bytes;
+            else if (id == SCOPE_VERSION)
+                version = f.bytes;
+    if (!attribute && name.n)
+        tsm_otlp_tags_add(&w->own, TSM_STR("otel.library.name"), name);
+    if (!attribute && version.n)
+        tsm_otlp_tags_add(&w->own, TSM_STR("otel.library.version"), version);
+}
+
+static void take_scope(struct walk *w, struct tsm_str group)
+{
+    struct tsm_pb_field f;
+    read_origin(w, group, 0);
+    tsm_otlp_tags_join(&w->library, &w->resource, &w->own);
+    read_origin(w, group, SCOPE_ATTRIBUTE);
+    tsm_otlp_tags_join(&w->scope, &w->library, &w->own);
+    count_tags(w, &w->scope);
+    for (uint32_t id; (id = next(w, &group, &f));)
+        if (id == GROUP_MEMBER)
+            take_metric(w, f.bytes);
+}
+
+static void take_resource(struct walk *w, struct tsm_str group)
+{
+    struct tsm_pb_field f;
+    read_origin(w, group, RESOURCE_ATTRIBUTE);
+    tsm_otlp_tags_join(&w->resource, &(struct tsm_otlp_tags){0}, &w->own);
+    for (uint32_t id; (id = next(w, &group, &f));)
+        if (id == GROUP_MEMBER)
+            take_scope(w, f.bytes);
+}
+
+static void release(struct walk *w)
+{
+    tsm_arena_release(&w->r.texts);
+    tsm_buf_release(&w->r.text);
+    tsm_free(w->own.list);
+    tsm_free(w->resource.list);
+    tsm_free(w->library.list);
+    tsm_free(w->scope.list);
+    tsm_free(w->all.list);
+    tsm_map_release(&w->deltas);
+    tsm_buf_release(&w->bounds);
+    tsm_buf_release(&w->values);
+    tsm_buf_release(&w->named);
+    tsm_free(w->names);
+}
+
+int tsm_otlp_metrics(struct tsm_str message, struct tsm_points *out,
+                     struct tsm_otlp_dropped *dropped, struct tsm_err *err)
+{
+    struct walk w = {.d = {.out = out, .most = NAMES_MOST}, .dropped = dropped};
+    struct tsm_pb_field f;
+    bool known = message.n == 0;
+    *dropped = (struct tsm_otlp_dropped){0};
+    for (uint32_t id; (id = next(&w, &message, &f));) {
+        if (id == REQUEST_RESOURCE)
+            take_resource(&w, f.bytes);
+        known |= id == REQUEST_RESOURCE;
+    }
+    release(&w);
+    int rc = known && !w.r.ended ? TSM_OK
+                                 : tsm_err_set(err, TSM_EPARSE, "malformed request for metrics");
+    return tsm_decoded_end(&w.d, rc, err);
+}

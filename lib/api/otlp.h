@@ -1,0 +1,28 @@
+/*
+ * api/otlp.h: OpenTelemetry's metrics as points, in the schema "telegraf-prometheus-v1", which
+ * InfluxData's exporter writes by default (influxdb-observability, otel2influx). A metric's name is
+ * the measurement, and the attributes of resource, scope and data point are tags.
+ *
+ * The message is protobuf: ExportMetricsServiceRequest of opentelemetry-proto. Any bytes may come.
+ */
+#ifndef TSM_NET_API_OTLP_H
+#define TSM_NET_API_OTLP_H
+
+#include "format/line.h"
+
+/* What a message has besides its points. Descriptions, units and metadata do not count. */
+struct tsm_otlp_dropped {
+    /* Data points: */
+    uint64_t exponential, unrecorded, invalid;
+    struct tsm_err cause; /* of the first invalid one */
+    /* Parts of data points that are stored without them: */
+    uint64_t not_finite, exemplars;
+};
+
+/* Appends the points, which borrow nothing from the message. A data point that cannot be stored
+ * costs only itself. Deltas of the same series and time are added up. TSM_EPARSE: it is no such
+ * message. Also fails as tsm_decoded_end(). */
+int tsm_otlp_metrics(struct tsm_str message, struct tsm_points *out,
+                     struct tsm_otlp_dropped *dropped, struct tsm_err *err);
+
+#endif
