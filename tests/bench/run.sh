@@ -34,6 +34,8 @@
 #   fsync      200 clients write single points to a group with slow disks; only printed
 #   writes     CPU time and bytes of the log for scrapes, 100,000 hosts and single points; BESIDE=FOLDER
 #   inlets     CPU time for a point of collectd and OpenTSDB beside influxd; only printed
+#   senders    CPU time for a point of OpenTelemetry, Prometheus and InfluxDB 3 beside VictoriaMetrics;
+#              only printed
 #   silence    a member goes silent: time until status shows it, pauses of clients; only printed
 #   spool      a proxy's spool drains over a link of 2 Mbit/s; only printed
 # The whole data (10,000 devices x 1,000 rows) takes about 20 minutes each and 8 GB of disk; DEVICES

@@ -479,7 +479,8 @@ static void put_query(struct tsm_buf *out, struct choices *c)
 static void put_write(struct tsm_buf *out, struct choices *c)
 {
     struct tsm_buf body = {0};
-    tsm_buf_printf(out, "POST %s?", ONE_OF(c, "/write", "/write", "/write", "/api/v2/write"));
+    tsm_buf_printf(out, "POST %s?",
+                   ONE_OF(c, "/write", "/write", "/api/v3/write_lp", "/api/v2/write"));
     put_settings(out, c);
     if (choose(c, 4) == 3)
         tsm_buf_puts(out, "bucket=db/rp&org=x&");
@@ -496,7 +497,8 @@ static void put_other(struct tsm_buf *out, struct choices *c)
                    ONE_OF(c, "GET", "POST", "HEAD", "OPTIONS", "PUT", "DELETE", "TRACE", "get", ""),
                    ONE_OF(c, "/ping", "/metrics", "/health", "/status", "/debug/vars",
                           "/debug/requests?seconds=1&", "/query", "/write", "/api/v1/prom/read",
-                          "/api/v1/prom/write", "/api/v2/query", "/", "//query", "/../x", "*"));
+                          "/api/v1/prom/write", "/api/v2/query", "/v1/metrics", "/ready", "/",
+                          "//query", "/../x", "*"));
     put_settings(out, c);
     tsm_buf_printf(out, " %s\r\n", ONE_OF(c, "HTTP/1.1", "HTTP/1.0", "HTTP/0.9", "HTTP/9.9", ""));
     put_headers(out, c);

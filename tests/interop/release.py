@@ -34,7 +34,8 @@ PATHS = """/ /query /write /ping /status /health /metrics /debug/vars /debug/req
     /source /cluster/read-object /cluster/store-add /cluster/store-remove /proxy/status
     /proxy/look /objects /objects/a /scan /api/v2/buckets/a /cluster/backup /cluster/dense
     /cluster/enrol /cluster/is-group /cluster/portion-change /cluster/portion-read /cluster/revoke
-    /cluster/sizes /cluster/strays /cluster/types /proxy/fill /proxy/mark /proxy/map"""
+    /cluster/sizes /cluster/strays /cluster/types /proxy/fill /proxy/mark /proxy/map
+    /api/v3/write_lp /v1/metrics /ready"""
 
 
 def run(programs, name, *arguments, text=""):

@@ -33,13 +33,13 @@ def http_query(port, text, db="", strong=True):
     return results(request(port, "POST", "/query?" + parameters).body)
 
 
-def http_write(port, db, rp, lines):
+def http_write(port, db, rp, body, path="/write", headers=None, status=204):
     def send():
-        got = request(port, "POST", "/write?" + urlencode({"db": db, "rp": rp}), lines.encode())
+        got = request(port, "POST", f"{path}?{urlencode({'db': db, 'rp': rp})}", body, headers)
         return not (got.status == 503 and b"is damaged here" in got.body) and got
 
     response = wait_for("a damaged member to take a write", send, ())
-    expect(served(response, "a write fails").status == 204, "a write fails", response.body)
+    expect(served(response, "a write fails").status == status, "a write fails", response.body)
 
 
 def files(directory, pattern):
@@ -188,7 +188,7 @@ class Daemon(Directory):
     def write(self, db, rp, lines):
         node = self.next_node()
         self.machine.note(f"{node.dir} {db}> (points for {rp})")
-        http_write(node.port, db, rp, lines)
+        http_write(node.port, db, rp, lines.encode())
 
     def expire(self):
         """The daemon does it by itself."""

@@ -55,6 +55,11 @@ all_routes_work() {
     delete 404 "$1" x/long
     gives 200 "$1" api/v2/write -X OPTIONS
     gives 200 "$1" health -X OPTIONS
+    gives 201 "$1" $BUCKETS -d '{"name":"y","retentionRules":[{"everySeconds":86400,
+        "shardGroupDurationSeconds":7200}]}'
+    [ "$(jq -r .id body)" = 'y/a "b' ]
+    gives 400 "$1" $BUCKETS -d '{"name":"y"}'
+    gives 400 "$1" $BUCKETS -d '{"name":"y","rp":"other"}'
 }
 
 @test "a daemon" {

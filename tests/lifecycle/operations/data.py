@@ -6,12 +6,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 
+import messages as m
 from checks import check_queries, check_site
 from machine import wait_for
 from model import Difference, expect, parse, split_series
 from points import DATABASES, DAY, DAYS, POLICIES, SECOND, WEEKS, batch
 from registry import POINTS, SERVERS, operation
-from sites import files
+from sites import files, http_write
 
 
 def ensure(w, db, rp):
@@ -69,6 +70,24 @@ def write_wide(w, rng):
     ]
     for part in (rows[:40], rows[52:], rows[40:52]):
         store(w, key.db, key.rp, "".join(part))
+    return True
+
+
+@operation(POINTS, sites=SERVERS)
+def write_in_other_protocols(w, rng):
+    """OpenTelemetry with two deltas of one time, and Prometheus with a stale marker."""
+    key, n = some_key(w, rng), rng.randrange(99)
+    if (ms := key.time // 10**6) <= 0:  # OpenTelemetry has no such times
+        return False
+    deltas = [m.number_point(v, ms * 10**6, {"host": "a"}) for v in (n, 1)]
+    samples = [({"__name__": "prom", "host": "a"}, m.sample(n + 0.5, ms) + m.sample("nan", ms + 1))]
+    for body, path, kind, status in (
+        (m.export(m.metric("otel", m.SUM, deltas, m.DELTA)), "/v1/metrics", m.FIRST, 200),
+        (m.snappy(m.message(m.SECOND, samples)), "/api/v1/prom/write", m.SECOND, 204),
+    ):
+        http_write(w.site.next_node().port, *key[:2], body, path, {"Content-Type": kind}, status)
+    for line in f"otel,host=a gauge={n + 1}i", f"prom,__name__=prom,host=a value={n}.5":
+        w.model.points |= parse(f"{line} {ms * 10**6}", key.db, key.rp)
     return True
 
 

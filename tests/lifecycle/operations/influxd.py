@@ -50,7 +50,7 @@ def influxd(w, flush):
 
 def late_point(w, rng, port, key):
     line = f"m,host=a i={rng.randrange(99)}i {key.time}\n"
-    http_write(port, key.db, key.rp, line)
+    http_write(port, key.db, key.rp, line.encode())
     w.model.points |= parse(line, key.db, key.rp)
 
 
