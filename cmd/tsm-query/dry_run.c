@@ -1,12 +1,11 @@
-/* tsm-query/dry_run.c: one count for a statement, or for each measurement whose rows it means. */
+/* tsm-query/dry_run.c: asks for what the counts of a delete need, and lists shards. */
 #include "tsm-query/dry_run.h"
 
 #include "base/time.h"
 #include "influxql/parser.h"
 #include "meta/meta_db.h"
 #include "query/change/change.h"
-#include "query/change/delete_check.h"
-#include "query/change/delete_plan.h"
+#include "query/change/delete_count.h"
 #include "query/change/forecast.h"
 #include "base/banned.h"
 
@@ -19,98 +18,6 @@ static int ask(void *asker, const struct tsm_statement *st, struct tsm_sink *sin
     tsm_statement_print_again(&text, st);
     int rc = tsm_ask(&a, tsm_buf_view(&text), false, sink, &rows, err);
     tsm_buf_release(&text);
-    return rc;
-}
-
-/* The sources in each retention policy, unless they name one. None: everything. */
-static void add_sources(struct tsm_buf *out, const struct tsm_show *what,
-                        const struct tsm_delete_schema *schema)
-{
-    size_t begin = out->len;
-    for (size_t i = 0; i < schema->npolicies; i++) {
-        for (size_t k = 0; k < what->nsources; k++) {
-            struct tsm_source source = what->sources[k];
-            if (source.rp.n && i)
-                continue;
-            source.rp = source.rp.n ? source.rp : schema->policies[i];
-            tsm_buf_puts(out, out->len > begin ? ", " : "");
-            tsm_source_print(out, &source);
-        }
-        if (what->nsources == 0) {
-            tsm_buf_puts(out, i ? ", " : "");
-            tsm_quote_ident(out, schema->policies[i]);
-            tsm_buf_puts(out, "./.*/");
-        }
-    }
-}
-
-/* One count would miss the shards with another type. Integers are read as floats. */
-static void count_field(struct tsm_buf *out, struct tsm_str field)
-{
-    static const char *const types[] = {"float", "string", "boolean"};
-    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
-        tsm_buf_puts(out, i ? " + count(" : "count(");
-        tsm_quote_ident(out, field);
-        tsm_buf_printf(out, "::%s)", types[i]);
-    }
-    tsm_buf_puts(out, " AS count");
-}
-
-static void add_count(struct tsm_buf *out, const struct tsm_show *what,
-                      const struct tsm_delete_schema *schema)
-{
-    tsm_buf_puts(out, "SELECT ");
-    if (what->field.n)
-        count_field(out, what->field);
-    tsm_buf_puts(out, what->field.n ? " FROM " : "count(*) FROM ");
-    add_sources(out, what, schema);
-    if (what->condition) {
-        tsm_buf_puts(out, " WHERE ");
-        tsm_expr_print_again(out, what->condition);
-    }
-    tsm_buf_puts(out, what->field.n ? " fill(0);" : ";");
-}
-
-/* named: CSV shows the measurement, as it does for several sources. The second one matches none. */
-static void count_part(struct tsm_buf *out, const struct tsm_delete_part *p, bool named,
-                       const struct tsm_delete_schema *schema)
-{
-    struct tsm_expr none = {.kind = TSM_EXPR_REGEX, .u.regex.text = TSM_STR("^$")};
-    struct tsm_source sources[] = {p->source, {.rp = p->source.rp, .regex = &none}};
-    add_count(
-        out,
-        &(struct tsm_show){.sources = sources, .nsources = 1u + named, .condition = p->condition},
-        schema);
-}
-
-static int count_deletion(const struct tsm_statement *st, const struct tsm_delete_schema *schema,
-                          struct tsm_buf *out, struct tsm_err *err)
-{
-    if (st->kind == TSM_STATEMENT_DROP_MEASUREMENT) {
-        struct tsm_source source = {.name = st->u.ddl.name};
-        add_count(out, &(struct tsm_show){.sources = &source, .nsources = 1}, schema);
-        return TSM_OK;
-    }
-    struct tsm_delete_plan plan = {0};
-    struct tsm_statement planned = *st;
-    int rc = tsm_delete_check(st->u.show.condition, err);
-    if (rc == TSM_OK)
-        rc = tsm_delete_check_time(st, err);
-    if (rc == TSM_OK)
-        rc = tsm_delete_check_range(st, tsm_now(), err);
-    planned.kind = TSM_STATEMENT_DELETE; /* which finds all fields, as the shards would */
-    if (rc == TSM_OK)
-        rc = tsm_delete_plan_make(&plan, &planned, schema, err);
-    if (rc == TSM_OK && plan.by_rows && st->kind == TSM_STATEMENT_DROP_SERIES)
-        rc = tsm_err_set(err, TSM_EQUERY, TSM_DELETE_NO_FIELDS);
-    if (rc == TSM_OK && !plan.nparts)
-        add_count(out, &st->u.show, schema);
-    for (size_t i = 0; i < plan.nparts && rc == TSM_OK; i++)
-        count_part(out, &plan.parts[i],
-                   tsm_sources_several(st->u.show.sources, st->u.show.nsources) ||
-                       !st->u.show.nsources,
-                   schema);
-    tsm_delete_plan_release(&plan);
     return rc;
 }
 
@@ -235,9 +142,9 @@ int tsm_dry_run_queries(struct tsm_asker *a, struct tsm_str text, struct tsm_buf
     struct tsm_str *policies = tsm_arena_calloc(&ast.arena, (names.n + 1) * sizeof *policies);
     for (size_t i = 0; i < names.n; i++)
         policies[i] = tsm_str_of(names.names[i]);
-    const struct tsm_delete_schema schema = {policies, names.n, ask, a};
+    const struct tsm_delete_schema schema = {policies, names.n, ask, a, false};
     for (size_t i = 0; i < ast.nstatements && rc == TSM_OK; i++)
-        rc = count_deletion(&ast.statements[i], &schema, out, err);
+        rc = tsm_delete_count(&ast.statements[i], &schema, false, out, err);
     tsm_names_release(&names);
     tsm_ast_release(&ast);
     return rc;

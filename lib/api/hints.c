@@ -1,6 +1,7 @@
 /*
  * api/hints.c: /hints tells the web page the time range of a query, and why it failed or had no
- * rows. docs/design/query.md describes the parameters and the response.
+ * rows; or the queries that count what it would delete. docs/design/query.md describes the
+ * parameters and the response.
  *
  * The handler reads no stored data. If it needs names, it returns a SHOW statement for the page to
  * send to /query. So privileges and routing are the business of /query alone.
@@ -11,6 +12,8 @@
 #include "api/bind.h"
 #include "api/routed.h"
 #include "api/routes.h"
+#include "query/change/change.h"
+#include "query/change/delete_count.h"
 #include "query/hints.h"
 #include "query/plan/compile.h"
 #include "result/cell_text.h"
@@ -105,6 +108,80 @@ static void add_range(struct tsm_request *r, const struct tsm_ast *ast)
     tsm_buf_printf(&r->text, "\"last\":%lld},", slides ? now / TSM_MSEC - s.min / TSM_MSEC : 0);
 }
 
+/* Answers a SHOW of fields or tags from the form, which has two lines for each: the measurement and
+ * the name. */
+static int list_keys(void *lookup, const struct tsm_statement *st, struct tsm_sink *sink,
+                     struct tsm_err *err)
+{
+    struct tsm_buf text = {0};
+    struct tsm_names lines = {0};
+    tsm_statement_print_again(&text, st);
+    int rc = list_names(lookup, tsm_buf_cstr(&text), 0, &lines)
+                 ? TSM_OK
+                 : tsm_err_set(err, TSM_EQUERY, "the names are not known");
+    for (size_t i = 0; i + 1 < lines.n && rc == TSM_OK; i += 2) {
+        const struct tsm_series_head head = {.name = tsm_str_of(lines.names[i])};
+        const struct tsm_str key = tsm_str_of(lines.names[i + 1]);
+        const struct tsm_cells cells = {.type = TSM_STRING, .v.s = &key};
+        rc = tsm_sink_series_begin(sink, &head, err);
+        if (rc == TSM_OK)
+            rc = sink->rows(sink, &(struct tsm_rows){1, &cells}, err);
+        if (rc == TSM_OK)
+            rc = tsm_sink_series_end(sink, err);
+    }
+    tsm_names_release(&lines);
+    tsm_buf_release(&text);
+    return rc;
+}
+
+static void put_counts(struct tsm_buf *out, const struct tsm_str *policies,
+                       const struct tsm_buf *queries, size_t n)
+{
+    tsm_buf_puts(out, "\"counts\":[");
+    for (size_t i = 0; i < n; i++) {
+        tsm_buf_puts(out, i ? ",{\"policy\":" : "{\"policy\":");
+        tsm_json_string(out, policies[i]);
+        tsm_buf_puts(out, ",\"query\":");
+        tsm_json_string(out, tsm_buf_view(&queries[i]));
+        tsm_buf_byte(out, '}');
+    }
+    tsm_buf_puts(out, "],");
+}
+
+/* Adds the member "counts" if a statement deletes, or tells in `hints` why that is impossible. */
+static void add_counts(struct lookup *l, const struct tsm_ast *ast, struct tsm_buf *hints)
+{
+    struct tsm_names names = {0};
+    struct tsm_err err = {0};
+    bool deletes = false;
+    for (size_t i = 0; i < ast->nstatements; i++)
+        deletes |= tsm_statement_deletes(&ast->statements[i]);
+    if (!deletes)
+        return;
+    (void)list_names(l, "SHOW RETENTION POLICIES", 0, &names); /* a failure closes the lookup */
+    struct tsm_str *policies = tsm_arena_calloc(&l->r->arena, (names.n + 1) * sizeof *policies);
+    struct tsm_buf *queries = tsm_arena_calloc(&l->r->arena, (names.n + 1) * sizeof *queries);
+    for (size_t i = 0; i < names.n; i++)
+        policies[i] = tsm_str_of(names.names[i]);
+    const struct tsm_delete_schema schema = {policies, names.n, list_keys, l, true};
+    int rc = TSM_OK;
+    for (size_t i = 0; i < ast->nstatements && rc == TSM_OK && !l->closed; i++)
+        if (tsm_statement_deletes(&ast->statements[i]))
+            rc = tsm_delete_count(&ast->statements[i], &schema, true, queries, &err);
+    if (l->closed || rc != TSM_OK)
+        tsm_buf_puts(hints, l->closed ? "the query needs too many names" : err.msg);
+    else
+        put_counts(&l->r->text, policies, queries, names.n);
+    for (size_t i = 0; i < names.n; i++)
+        tsm_buf_release(&queries[i]);
+    tsm_names_release(&names);
+}
+
+static bool is_set(struct tsm_request *r, const char *name)
+{
+    return tsm_str_eq(tsm_request_value(r, tsm_str_of(name)), TSM_STR("true"));
+}
+
 static void respond(struct tsm_request *r, const struct tsm_bindings *bindings)
 {
     const struct tsm_str query = tsm_request_value(r, TSM_STR("q"));
@@ -121,10 +198,12 @@ static void respond(struct tsm_request *r, const struct tsm_bindings *bindings)
     } else if (tsm_parse_query_bound(query, bindings, tsm_call(r)->opt->dialect, &ast, NULL) ==
                TSM_OK) {
         add_range(r, &ast);
-        if (tsm_str_eq(tsm_request_value(r, TSM_STR("empty")), TSM_STR("true")))
+        if (is_set(r, "empty"))
             tsm_hints_for_empty(&source, &ast, &hints);
-        bool tagged = tsm_str_eq(tsm_request_value(r, TSM_STR("tagged")), TSM_STR("true"));
-        tsm_hints_for_groups(&source, &ast, tagged, &hints);
+        if (is_set(r, "dry_run"))
+            add_counts(&lookup, &ast, &hints);
+        else
+            tsm_hints_for_groups(&source, &ast, is_set(r, "tagged"), &hints);
     }
     tsm_buf_puts(&r->text, "\"hints\":");
     tsm_json_string(&r->text, tsm_str_of(tsm_buf_cstr(&hints)));

@@ -247,6 +247,22 @@ END
     run -4 tsm-inspect diff -e -b db alone/data "$url"
 }
 
+@test "/hints turns a delete into a count for each policy, from the names that it is given" {
+    serve
+    local form=(-d dry_run=true -d 'q=DELETE+FROM+m+WHERE+v>1;DELETE+FROM+b.n')
+    run -0 curl -fsS "$url/hints" "${form[@]}"
+    [[ $output == *'"needs":{"statement":"SHOW RETENTION POLICIES"'* && $output != *counts* ]]
+    form+=(-d 'SHOW+RETENTION+POLICIES=a%0Ab%0A' -d 'SHOW+FIELD+KEYS+FROM+a.m=m%0Av%0A')
+    run -0 curl -fsS "$url/hints" "${form[@]}"
+    [[ $output == *'"needs":{"statement":"SHOW FIELD KEYS FROM b.m"'* && $output != *counts* ]]
+    form+=(-d 'SHOW+FIELD+KEYS+FROM+b.m=&SHOW+TAG+KEYS+FROM+a.m=&SHOW+TAG+KEYS+FROM+b.m=')
+    run -0 curl -fsS "$url/hints" "${form[@]}"
+    [[ $output == *'{"policy":"a","query":"SELECT count(*) FROM a.m WHERE v::field \u003e 1;"}'* ]]
+    [[ $output == *'{"policy":"b","query":"SELECT count(*) FROM b.n;"}'* ]]
+    run -0 curl -fsS "$url/hints" -d 'dry_run=true&q=DROP+DATABASE+db'
+    [ "$output" = '{"hints":""}' ]
+}
+
 @test "/hints explains only the first of very many sources" {
     serve
     curl -fsS "$url/hints" -d "q=SELECT+$(seq -s, -f v%g 200)+FROM+$(printf 'm,%.0s' {1..200})m" \

@@ -461,7 +461,7 @@ static int plan_part(struct planner *k, struct tsm_delete_part *part, struct tsm
     }
     part->condition = tsm_expr_copy(&k->plan->arena, k->what->condition);
     tsm_expr_walk(part->condition, mark_field, k);
-    int rc = check_lacking(k, part, err);
+    int rc = k->schema->names_only ? TSM_OK : check_lacking(k, part, err);
     tsm_name_set_release(&k->elsewhere);
     k->elsewhere = (struct tsm_name_set){0};
     part->condition = guard(&k->plan->arena, part->condition);
