@@ -470,7 +470,8 @@ lint: deps-lint
 pictures: deps-test
 	@$(MAKE) --no-print-directory $(PARALLEL) all
 	@mkdir -p $(BUILD)/pictures
-	BUILD="$(abspath $(BUILD))" tests/page/page.test $(BUILD)/pictures
+	for test in tests/page/*.test; do \
+		BUILD="$(abspath $(BUILD))" PICTURES="$(BUILD)/pictures" $$test || exit; done
 	cp $(BUILD)/pictures/page.png $(BUILD)/pictures/page-server.png docs
 	PICTURES="$(CURDIR)/docs" BUILD="$(abspath $(BUILD))" bats -f picture tests/tools/shell.bats
 

@@ -1,114 +1,28 @@
-// chart.js: numbers over time as lines or bars, by dygraphs. The legend has a button for each.
-// Fields of different scale get their own charts, which share the time axis, zoom and cursor.
+// chart.js: numbers over time as lines or bars, and events in lanes, by dygraphs. The legend has a
+// button for each. Fields of different scale get their own charts, which share the time axis, zoom
+// and cursor. showChart() takes a new answer. drawChart() applies the state to the present one.
 import { $, el, name } from "./dom.js";
-import { formatTime, formatNumber } from "./table.js";
+import { LANE_HEIGHT, drawLane } from "./lanes.js";
+import { setRange, zoomOut } from "./range.js";
+import { toggled } from "./selection.js";
+import { between, change, state } from "./state.js";
+import { formatNumber } from "./table.js";
+import { DAY, formatTime, fromWall, step, toWall } from "./time.js";
 
-const MOST_LINES = 50;
-// A gap is so many times as long as the usual distance of so many points on each side. The chart
-// of tsm-query has the same rule (lib/result/chart.c).
-const GAP = 2.5,
-    NEIGHBOURS = 8;
 // Fields share a chart if each of them spans at least this part of its height.
 const LEAST_HEIGHT = 0.2;
-const HOUR = 3600000;
+const COLOURS = 8; // in page.css. Further lines repeat them, with the next pattern of dashes.
+const DASHES = [[], [7, 4], [2, 3], [9, 3, 2, 3], [14, 3], [4, 8], [7, 2, 2, 2, 2, 2]];
 
 const charts = []; // {figure, graph, members}; members are indexes of lines
-let zoom = null; // [from, to] that the user has dragged
-let lines = []; // {label, last, low, high, hidden, bar}
-let data = []; // see pivot()
-let bars = null; // see pivot()
+let lines = []; // these three are of the answer on the screen: see pivot()
+let data = [];
+let bars = null;
+let frame = null; // see showChart()
 let covered = null; // see markPartial()
-let zoomed = () => {};
 
 const css = (variable) =>
     getComputedStyle(document.documentElement).getPropertyValue(variable).trim();
-const isNumber = (v) => typeof v === "number" || (typeof v === "string" && /^-?\d{16,}$/.test(v));
-
-// The upper quartile: a few gaps nearby do not change it.
-export const usual = (distances) =>
-    distances.sort((a, b) => a - b)[Math.floor((3 * (distances.length - 1)) / 4)] ?? 0;
-
-// A time in each gap between the points of a line.
-function gaps(points) {
-    const times = [...new Set(points)].sort((a, b) => a - b);
-    const distances = times.slice(1).map((t, i) => t - times[i]);
-    const isGap = (d, i) =>
-        d > GAP * usual(distances.slice(Math.max(0, i - NEIGHBOURS), i)) &&
-        d > GAP * usual(distances.slice(i + 1, i + 1 + NEIGHBOURS));
-    if (distances.length < 2) return [];
-    return distances.flatMap((d, i) => (isGap(d, i) ? [times[i] + d / 2] : []));
-}
-
-// The interval that begins at a time of the API: {from, to, day}. day has the query's zone.
-function spanOf(time, { length, months, local }) {
-    const from = Date.parse(time),
-        day = time.slice(0, 10),
-        next = new Date(day);
-    next.setUTCMonth(next.getUTCMonth() + months);
-    let to = from + (months ? next - Date.parse(day) : length);
-    if (local && length > HOUR)
-        to += 60000 * (new Date(to).getTimezoneOffset() - new Date(from).getTimezoneOffset());
-    return { from, to, day };
-}
-
-// A row for each time, [time, value of each line]. null: no point; NaN: a gap. Returns {lines, data,
-// more}; more: how many lines were left out. intervals: each row is one, so a null in it is a gap.
-// Among raw points a null only means that another field has a point at that time.
-// bars: intervalOf() with {amounts, local: in the browser's zone}. Then a row also has the members
-// of spanOf(), and its time is the middle of that.
-export function pivot(results, intervals, bars = null) {
-    const found = [],
-        byTime = new Map();
-    let more = 0;
-    for (const series of results.flatMap((r) => r.series)) {
-        if (series.columns[0] !== "time") continue;
-        const tags = Object.entries(series.tags || {})
-            .filter(([, v]) => v)
-            .map(([k, v]) => `${k}=${v}`)
-            .join(" ");
-        series.columns.forEach((column, c) => {
-            if (c === 0 || !series.values.some((v) => isNumber(v[c]))) return;
-            if (found.length === MOST_LINES) return void more++;
-            const line = { name: series.name, column, tags, last: null },
-                at = found.push(line);
-            // A wildcard gives more columns than the query names.
-            const named = bars?.amounts.length === series.columns.length - 1;
-            line.bar = !!bars && (named ? bars.amounts[c - 1] : bars.amounts.every(Boolean));
-            if (line.bar) line.low = line.high = 0;
-            const times = [];
-            const put = (time, value, span) => {
-                if (span || !byTime.has(time))
-                    byTime.set(time, Object.assign(byTime.get(time) || [time], span));
-                byTime.get(time)[at] = value;
-            };
-            let newest = -Infinity; // the rows may have any order
-            for (const row of series.values) {
-                if (!intervals && !isNumber(row[c])) continue;
-                const span = bars && spanOf(row[0], bars),
-                    time = span ? (span.from + span.to) / 2 : Date.parse(row[0]),
-                    value = isNumber(row[c]) ? Number(row[c]) : NaN;
-                times.push(time);
-                put(time, value, span);
-                if (isNumber(row[c])) {
-                    line.low = Math.min(line.low ?? value, value);
-                    line.high = Math.max(line.high ?? value, value);
-                }
-                if (isNumber(row[c]) && time >= newest) [newest, line.last] = [time, value];
-            }
-            for (const time of gaps(times)) put(time, NaN);
-        });
-    }
-    const differ = (part) => new Set(found.map((l) => l[part])).size > 1;
-    const parts = ["name", "column", "tags"].filter(differ);
-    for (const line of found)
-        line.label = (parts.length ? parts : ["name", "column"])
-            .map((part) => line[part])
-            .filter(Boolean)
-            .join(" ");
-    const data = [...byTime.values()].sort((a, b) => a[0] - b[0]);
-    for (const row of data) for (let i = 0; i <= found.length; i++) row[i] ??= null;
-    return { lines: found, data, more, bars };
-}
 
 // Returns the indexes of the lines for each chart. The lines of one field stay together, since they
 // are there to be compared.
@@ -125,7 +39,8 @@ function groupByScale(all) {
         fields.set(key, [...(fields.get(key) || []), i]);
     });
     for (const field of fields.values()) {
-        const alike = groups.filter((g) => all[g[0][0]].bar === all[field[0]].bar);
+        const { points, bar } = all[field[0]];
+        const alike = points ? [] : groups.filter((g) => all[g[0][0]].bar === bar);
         const group = alike.find((g) => fit([...g, field]));
         if (group) group.push(field);
         else groups.push([field]);
@@ -139,21 +54,27 @@ function caption(members) {
     return name([...new Set(titles)].join(", "));
 }
 
+const dashesOf = (index) => DASHES[Math.floor(index / COLOURS)];
+
+// A piece of the line, for the legend.
+function sample(index) {
+    const piece = el("i", { className: "line-" + (index % COLOURS) });
+    let at = 0;
+    const stops = dashesOf(index).map(
+        (n, i) => `${i % 2 ? "#0000" : "#000"} ${at}px ${(at += n)}px`,
+    );
+    if (stops.length) piece.style.maskImage = `repeating-linear-gradient(90deg, ${stops})`;
+    return piece;
+}
+
 function legend() {
     const focused = document.activeElement?.dataset.line;
     $("legend").replaceChildren(
-        ...lines.map((line, i) =>
-            el(
-                "button",
-                { type: "button", "aria-pressed": !line.hidden, "data-line": i },
-                el("i", { className: "line-" + (i % 8) }),
-                name(line.label),
-                el("b"),
-            ),
+        ...lines.map(({ label }, i) =>
+            el("button", { type: "button", "data-line": i }, sample(i), name(label), el("b")),
         ),
     );
     $("legend").children[focused]?.focus({ preventScroll: true });
-    showCursor(null);
 }
 
 // Marks the row with this index in all charts; null: none.
@@ -168,25 +89,25 @@ function showCursor(index) {
     showValues(row);
 }
 
-// A zoom that shows all rows is not kept, or it would hide those that a refresh adds.
-function zoomAll(from, to) {
-    zoom = from > data[0][0] || to < data.at(-1)[0] ? [from, to] : null;
-    for (const { graph } of charts) graph.updateOptions({ dateWindow: zoom || withBars(null) });
-    showCursor(null);
-    zoomed(from, to);
+// A query with $from gets the range from the server. For any other, the chart only shows a part.
+function zoomIn(from, to) {
+    if (frame.range) setRange(from, to);
+    else change({ zoom: Object.values(between(from, to)) });
 }
 
 // A chart that was hidden while the window changed has taken a width of 0.
-export const resizeCharts = () => charts.forEach(({ graph }) => graph.resize());
+const resizeCharts = () => charts.forEach(({ graph }) => graph.resize());
 
-// Those of a row of the data; null: the last ones.
+// Those of a row of the data; null: the last ones. An event holds until the next one.
 function showValues(row) {
-    $("moment").textContent = row ? formatTime(row.from ?? row[0]) : "";
+    $("moment").textContent = row ? formatTime(row.from ?? row[0], frame.zone) : "";
     $("legend")
         .querySelectorAll("b")
         .forEach((b, i) => {
-            const value = row ? row[i + 1] : lines[i].last;
-            b.textContent = value === null ? "" : formatNumber(value);
+            const { points, last } = lines[i];
+            const event = row && points?.findLast(([time]) => time <= row[0])?.[1];
+            const value = (row ? (points ? event : row[i + 1]) : last) ?? null;
+            b.textContent = value === null ? "" : points ? String(value) : formatNumber(value);
         });
 }
 
@@ -194,11 +115,13 @@ const isPartial = ({ from, to }) =>
     from < covered?.from || to > covered?.to || (from <= Date.now() && Date.now() < to);
 
 function markRows() {
+    const partial = new Set(data.filter((row) => row.day && isPartial(row)).map((row) => row.from));
     for (const cell of $("answer").querySelectorAll("td.time"))
-        cell.classList.toggle("partial", !!bars && isPartial(spanOf(cell.title, bars)));
+        cell.classList.toggle("partial", partial.has(Date.parse(cell.title)));
 }
 
 // Tells which range the query has read: {from, to}, where an open end is missing.
+/** @param {any} range */
 export function markPartial(range) {
     covered = range;
     $("partial").hidden = true;
@@ -206,10 +129,17 @@ export function markPartial(range) {
     markRows();
 }
 
-// Widens [from, to] so that no bar is cut off. null: all rows.
-function withBars(range) {
-    if (!bars) return range;
-    const times = [...(range || []), data[0].from, data.at(-1).to];
+// [from, to] of the time axis, on which no bar or interval is cut off. null: that of the rows.
+function timeWindow() {
+    const { range } = frame,
+        spans = data.filter((row) => row.day);
+    if (!range && state.zoom.length) return state.zoom;
+    if (!range && !bars) return null;
+    const times = range ? [range.from, range.to] : [data[0][0], data.at(-1)[0]];
+    if (spans.length) times.push(spans[0].from, spans.at(-1).to);
+    // The first interval may begin before the range, and be longer than usual.
+    const earliest = range && range.from - (1.1 * frame.interval || step(range));
+    if (range) times.push(data.find((row) => row[0] > earliest)?.[0] ?? range.from);
     return [Math.min(...times), Math.max(...times)];
 }
 
@@ -219,36 +149,64 @@ function drawBars(event) {
     const room = (from, to) => graph.toDomXCoord(to) - graph.toDomXCoord(from);
     if (seriesCount > 1 && 0.8 * room(0, bars.length) < seriesCount)
         return Dygraph.Plotters.linePlotter(event);
-    pen.fillStyle = event.color;
+    pen.strokeStyle = event.color; // A bar is a thick line, so it has the dashes of its series.
+    pen.setLineDash(dashesOf(event.setName));
     for (const { idx, yval, canvasx, canvasy } of event.points) {
         if (!Number.isFinite(yval)) continue;
         const width = Math.max(1, (0.8 * room(data[idx].from, data[idx].to)) / seriesCount);
         const left = canvasx + (seriesIndex - seriesCount / 2) * width;
         pen.globalAlpha = isPartial(data[idx]) ? 0.35 : 1;
         if (pen.globalAlpha < 1) $("partial").hidden = false;
-        pen.fillRect(left, canvasy, width, graph.toDomYCoord(0) - canvasy);
+        pen.lineWidth = width;
+        pen.beginPath();
+        pen.moveTo(left + width / 2, canvasy);
+        pen.lineTo(left + width / 2, graph.toDomYCoord(0));
+        pen.stroke();
     }
 }
 
 // The name of a day or month stands below its bar. At its start it would be between two.
 function timeTicks(from, to, pixels, ...rest) {
-    if (!bars || bars.length < 24 * HOUR) return Dygraph.dateTicker(from, to, pixels, ...rest);
+    if (!bars || bars.length < DAY)
+        // dygraphs knows no zones, so it is given the wall times as UTC.
+        return Dygraph.dateTicker(
+            toWall(from, frame.zone),
+            toWall(to, frame.zone),
+            pixels,
+            ...rest,
+        ).map((tick) => ({ ...tick, v: fromWall(tick.v, frame.zone) }));
     const every = Math.ceil((85 * (to - from)) / pixels / bars.length),
         ticks = [];
     for (const { 0: v, day } of data) {
         if (!day || v - ticks.at(-1)?.v < (every - 0.5) * bars.length) continue;
         const [, d, month, year] = new Date(day).toUTCString().split(" ");
-        const words = bars.months || to - from > 400 * 24 * HOUR ? [month, year] : [d, month];
+        const words = bars.months || to - from > 400 * DAY ? [month, year] : [d, month];
         const label = bars.months === 12 && month === "Jan" ? year : words.join("\u00a0");
         ticks.push({ v, label });
     }
     return ticks;
 }
 
+// Nobody knows how long the last event of a cut answer holds.
+const drawEvents = (event) =>
+    drawLane(event, lines[event.setName], frame.cut ? -Infinity : Math.min(frame.end, Date.now()));
+
+const isHidden = (index) => state.hidden.includes(lines[index].id);
+
+// The line whose button in the legend has the mouse or the keyboard stands out.
 function options(members) {
+    const at = Number($("legend").querySelector(".pointed")?.dataset.line ?? -1),
+        pointed = at < 0 || isHidden(at) ? -1 : at;
+    const style = (i) => ({
+        color: css("--line-" + (i % COLOURS)) + (pointed < 0 || pointed === i ? "" : "30"),
+        strokeWidth: pointed === i ? 3 : 1.5,
+        strokePattern: dashesOf(i),
+    });
     return {
-        colors: members.map((i) => css("--line-" + (i % 8))),
-        visibility: members.map((i) => !lines[i].hidden),
+        series: Object.fromEntries(members.map((i) => [i, style(i)])),
+        visibility: members.map((i) => !isHidden(i)),
+        dateWindow: timeWindow(),
+        valueRange: lines[members[0]].points ? [1, 2] : null, // The rows of events have 0.
         gridLineColor: css("--border"),
         axisLineColor: css("--border"),
     };
@@ -256,40 +214,58 @@ function options(members) {
 
 const restyle = () => charts.forEach(({ graph, members }) => graph.updateOptions(options(members)));
 
-export function showChart({ lines: found, data: rows, bars: form }, range, keepZoom) {
-    if (!keepZoom) zoom = covered = null;
+function markLegend() {
+    [...$("legend").children].forEach((button, i) => (button.ariaPressed = !isHidden(i)));
+    showCursor(null);
+}
+
+export function drawChart() {
+    resizeCharts();
+    restyle();
+    markLegend();
+}
+
+function showFigure(members, n) {
+    const { bar, points } = lines[members[0]];
+    const all = {
+        ...options(members),
+        // Every chart has all times, so that an index means the same row in each.
+        file: data.map((row) => [row[0], ...members.map((i) => row[i + 1])]),
+        plotter: points ? drawEvents : bar ? drawBars : Dygraph.Plotters.linePlotter,
+        includeZero: !!bar,
+        labels: ["time", ...members.map(String)], // names stay out of dygraphs
+        drawGrid: !points,
+        drawPoints: data.length < 50,
+        pointSize: 2,
+    };
+    if (charts[n]) charts[n].graph.updateOptions(all);
+    else charts[n] = make(all);
+    charts[n].members = members;
+    const { figure } = charts[n];
+    figure.className = points ? "lanes" : "";
+    figure.style.setProperty("--height", points ? LANE_HEIGHT * members.length + 22 + "px" : "");
+    figure.firstChild.replaceChildren(caption(members));
+}
+
+// picture: from pivot(), with the zone for times, the length of an interval, and whether the answer
+// is cut. range: what $from and $to were, or null if the query has its own.
+/** @type {(picture: any, range: import("./time.js").Span | null) => void} */
+export function showChart(picture, range) {
+    const { zone, interval, cut } = picture;
+    point(null);
+    ({ lines, data, bars } = picture);
+    frame = { range, zone, interval, cut, end: range?.to ?? data.at(-1)?.[0] };
     $("partial").hidden = true;
-    bars = form;
-    const wasHidden = new Set(lines.filter((l) => l.hidden).map((l) => l.label));
-    lines = found;
-    data = rows;
-    lines.forEach((l) => (l.hidden = wasHidden.has(l.label)));
-    $("picture").hidden = data.length < (bars ? 1 : 2);
+    $("picture").hidden = data.length < (bars || range ? 1 : 2);
     const groups = $("picture").hidden ? [] : groupByScale(lines);
     for (const { figure, graph } of charts.splice(groups.length)) {
         graph.destroy();
         figure.remove();
     }
-    groups.forEach((members, n) => {
-        const all = {
-            ...options(members),
-            // Every chart has all times, so that an index means the same row in each.
-            file: data.map((row) => [row[0], ...members.map((i) => row[i + 1])]),
-            dateWindow: range ? withBars([range.from, range.to]) : zoom || withBars(null),
-            plotter: lines[members[0]].bar ? drawBars : Dygraph.Plotters.linePlotter,
-            includeZero: lines[members[0]].bar,
-            valueRange: null,
-            labels: ["time", ...members.map(String)], // names stay out of dygraphs
-            drawPoints: data.length < 50,
-            pointSize: 2,
-        };
-        if (charts[n]) charts[n].graph.updateOptions(all);
-        else charts[n] = make(all);
-        charts[n].members = members;
-        charts[n].figure.firstChild.replaceChildren(caption(members));
-    });
-    resizeCharts();
+    groups.forEach(showFigure);
     legend();
+    resizeCharts();
+    markLegend();
 }
 
 // A number at the axis: as many digits as tell it from the next one.
@@ -313,7 +289,9 @@ function make(all) {
     const mouse = { ...Dygraph.defaultInteractionModel };
     // A finger scrolls the page.
     for (const touch of ["touchstart", "touchmove", "touchend"]) delete mouse[touch];
-    Dygraph.PLUGINS = Dygraph.PLUGINS.filter((plugin) => plugin !== Dygraph.Plugins.Legend); // ours is below
+    mouse.dblclick = () => (frame.range ? zoomOut() : change({ zoom: [] }));
+    // The legend is our own.
+    Dygraph.PLUGINS = Dygraph.PLUGINS.filter((plugin) => plugin !== Dygraph.Plugins.Legend);
     const { file, ...rest } = all;
     const figure = el("figure", {}, el("figcaption"), el("div", { className: "plot" }));
     $("chart").append(figure);
@@ -321,31 +299,44 @@ function make(all) {
         ...rest,
         interactionModel: mouse,
         connectSeparatedPoints: true,
-        strokeWidth: 1.5,
+        labelsUTC: true,
         highlightCircleSize: 3,
         axisLabelFontSize: 11,
         rightGap: 8,
         axes: {
             y: { axisLabelWidth: 52, axisLabelFormatter: tick },
-            x: { ticker: timeTicks, axisLabelFormatter: date, drawGrid: false },
+            x: { ticker: timeTicks, axisLabelFormatter: date, drawGrid: false, pixelsPerLabel: 60 },
         },
         highlightCallback: (event, x, points, row) => showCursor(row),
         unhighlightCallback: () => showCursor(null),
-        zoomCallback: zoomAll,
+        zoomCallback: zoomIn,
     });
+    // A finger cannot point, so a tap shows the values.
+    figure.onpointerdown = (event) =>
+        showCursor(graph.findClosestRow(graph.eventToDomCoords(event)[0]));
     return { figure, graph };
 }
 
-// onZoom(from, to) is called when a range was dragged in the chart.
-export function prepareChart(onZoom) {
-    zoomed = onZoom;
+// Lets the line of this button stand out; null: none.
+function point(button) {
+    if (button === $("legend").querySelector(".pointed")) return;
+    for (const other of $("legend").children) other.classList.toggle("pointed", other === button);
+    restyle();
+}
+
+export function prepareChart() {
     $("legend").onclick = (event) => {
         const line = lines[event.target.closest("button")?.dataset.line];
-        if (!line) return;
-        line.hidden = !line.hidden;
-        event.target.closest("button").setAttribute("aria-pressed", !line.hidden);
-        restyle();
+        const hidden = state.hidden.filter((id) => lines.some((other) => other.id === id));
+        if (line) change({ hidden: toggled(hidden, line.id) });
     };
+    $("legend").onpointerover = (event) => point(event.target.closest("button"));
+    $("legend").onpointerleave = () => point(null);
+    $("legend").addEventListener(
+        "focusin",
+        (e) => e.target.matches(":focus-visible") && point(e.target),
+    );
+    $("legend").addEventListener("focusout", () => point(null));
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", restyle);
     new MutationObserver(markRows).observe($("answer"), { childList: true, subtree: true });
     new ResizeObserver(() => requestAnimationFrame(resizeCharts)).observe($("chart"));

@@ -2,6 +2,7 @@
 
 // el("a", {href: "#x", onclick: f}, "text", child, …). Names with "-" and "role" are attributes, all
 // others are properties. Children that are null are left out.
+/** @type {(tag: string, properties?: object, ...children: any[]) => any} */
 export function el(tag, properties = {}, ...children) {
     const e = document.createElement(tag);
     for (const [name, value] of Object.entries(properties)) {
@@ -12,6 +13,7 @@ export function el(tag, properties = {}, ...children) {
     return e;
 }
 
+/** @type {(id: string) => any} */
 export const $ = (id) => document.getElementById(id);
 
 // A name that somebody else has chosen: <bdi> keeps its direction of writing to itself.

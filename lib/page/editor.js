@@ -1,10 +1,12 @@
 // editor.js: the query box, with suggestions, earlier queries, and errors at their place.
 //
 // Behind the box lies a copy of its text, #mirror. It gives the box its height, marks the wrong word,
-// and tells where the cursor is.
+// and tells where the cursor is. What the user types is a draft, until a click takes it into the
+// state.
 import { $, el, name } from "./dom.js";
-import { showPickers } from "./pickers.js";
-import { schema, learn } from "./tree.js";
+import { rows, user } from "./api.js";
+import { queryOf, typed } from "./selection.js";
+import { change, state } from "./state.js";
 import {
     FUNCTIONS,
     KEYWORDS,
@@ -30,14 +32,12 @@ function mirror({ start, end } = { start: 0, end: 0 }, className = "") {
     const text = box.value,
         mark = el("mark", { className }, text.slice(start, end) || (className && " "));
     $("mirror").replaceChildren(text.slice(0, start), mark, text.slice(end) + "\n");
-    showPickers(text); // every change of the text comes by here
     return mark;
 }
 
 export function showError(message) {
     const place = errorPlace(message, box.value);
     $("error").textContent = message;
-    $("data").classList.toggle("stale", !!message);
     box.setAttribute("aria-invalid", !!message);
     mirror(place || undefined, place ? "wrong" : "");
 }
@@ -92,6 +92,34 @@ function open(list, cursor) {
 
 /* ---- completion ---- */
 
+// What it knows: the measurements of one database, and the names in one of them.
+const schema = { database: "", measurements: [], measurement: "", fields: [], tags: [] };
+
+// Learns the names that a query on this database may use. False: they are known.
+async function learn(database, measurement) {
+    const db = { db: database };
+    let news = false;
+    if (database !== schema.database) {
+        const measurements = (await rows("SHOW MEASUREMENTS", db)).map((r) => r.name);
+        Object.assign(schema, { database, measurements, measurement: "", fields: [], tags: [] });
+        news = true;
+    }
+    if (measurement !== schema.measurement && schema.measurements.includes(measurement)) {
+        const from = ` FROM ${quote(measurement)}`;
+        const [fields, tags] = await Promise.all([
+            rows("SHOW FIELD KEYS" + from, db),
+            rows("SHOW TAG KEYS" + from, db),
+        ]);
+        Object.assign(schema, {
+            measurement,
+            fields: fields.map((r) => r.fieldKey),
+            tags: tags.map((r) => r.tagKey),
+        });
+        news = true;
+    }
+    return news;
+}
+
 function replaceWord(word, text) {
     const end = box.selectionStart,
         after = word.quoted && box.value[end] === '"' ? end + 1 : end;
@@ -142,11 +170,13 @@ const learnNames = () => learn($("database").value, measurementOf(box.value)).ca
 
 /* ---- earlier queries ---- */
 
-const earlier = () => JSON.parse(localStorage.getItem("earlier") || "[]");
+// Those of a user who is logged in go with the login.
+const storage = () => (user() ? sessionStorage : localStorage);
+const earlier = () => JSON.parse(storage().getItem("earlier") || "[]");
 
 function store(entries) {
     const kept = entries.filter((e) => !mayHoldPassword(e.query));
-    localStorage.setItem("earlier", JSON.stringify(kept.slice(0, MOST_EARLIER)));
+    storage().setItem("earlier", JSON.stringify(kept.slice(0, MOST_EARLIER)));
 }
 
 export function remember(database, query) {
@@ -154,15 +184,16 @@ export function remember(database, query) {
     store([{ database, query }, ...rest]);
 }
 
-export function showEarlier() {
+function showEarlier() {
     box.focus();
     open(
         earlier().map(({ database, query }) => ({
             text: query,
             note: database,
             use: () => {
-                setQuery(query, database);
                 close();
+                change({ ...typed(query), db: database || "" });
+                drawEditor();
             },
         })),
         0,
@@ -172,25 +203,24 @@ export function showEarlier() {
 
 /* ---- the box ---- */
 
-export function setDatabase(database) {
-    const list = $("database");
-    if (![...list.options].some((o) => o.value === database))
-        // as when the databases are still asked for
-        list.append(el("option", { value: database }, database));
-    list.value = database;
+// The changes that take the box and the list of databases into the state.
+/** @returns {Partial<import("./state.js").State>} */
+export function draft() {
+    const query = box.value.trim();
+    return { db: $("database").value, ...(query === queryOf(state) ? {} : typed(query)) };
 }
 
-export function setQuery(query, database) {
-    box.value = query;
-    if (database) setDatabase(database);
+// The box gets exactly the text that is sent, so that the place of an error fits it.
+export function drawEditor() {
+    if (box.value !== queryOf(state)) box.value = queryOf(state);
     showError("");
 }
 
-function onKey(event, run) {
+function onKey(event) {
     const move = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     if (event.key === "Enter" && at < 0 && !event.shiftKey) {
         close();
-        run();
+        $("ask").requestSubmit();
     } else if (event.altKey && event.key === "ArrowUp") {
         showEarlier();
     } else if (move && choices.length) {
@@ -208,9 +238,9 @@ function onKey(event, run) {
     event.preventDefault();
 }
 
-export function showEditor(run) {
+export function prepareEditor() {
     box = $("query");
-    box.onkeydown = (event) => onKey(event, run);
+    box.onkeydown = onKey;
     box.onblur = close;
     box.oninput = async () => {
         showError("");
@@ -220,7 +250,6 @@ export function showEditor(run) {
         if ((await learnNames()) && text === box.value && at < 0) complete();
     };
     box.onfocus = learnNames;
-    $("database").onchange = learnNames;
     $("history").onclick = showEarlier;
     store(earlier()); // older releases kept passwords
     mirror();

@@ -133,8 +133,32 @@ export function pointsOf(query, order = "") {
 export const mayHoldPassword = (query) =>
     /(^|[;\n])\s*(auth|CREATE\s+USER|SET)\b|\bPASSWORD\b|:\/\/\S*(@|[?&]p=)/i.test(query);
 
+// The zone of the first tz(); "" if there is none.
+/** @param {string} query */
+export function zoneOf(query) {
+    const found = /(\btz\s*\(\s*)(\0+)/i.exec(bare(query));
+    return found
+        ? query.slice(found.index + found[1].length + 1, found.index + found[0].length - 1)
+        : "";
+}
+
+// The statements in the order of their results.
+/** @type {(query: string) => string[]} */
+export const statementsOf = (query) =>
+    [...bare(query).matchAll(/[^;\s][^;]*/g)].map((m) =>
+        query.slice(m.index, m.index + m[0].length),
+    );
+
+// "host=a site=b", without the tags that a series lacks.
+/** @param {Record<string, string>} tags */
+export const tagsText = (tags = {}) =>
+    Object.entries(tags)
+        .flatMap(([key, value]) => (value ? `${key}=${value}` : []))
+        .join(" ");
+
 // The times in quotes that have no offset, as [literal, the same as a time of the API].
 // None with tz(), which gives them its zone.
+/** @type {(query: string) => string[][]} */
 export function utcTimes(query) {
     if (/\btz\s*\(/i.test(bare(query))) return [];
     return [...query.matchAll(/'(\d{4}-\d\d-\d\d)(?:[ T](\d\d?)(:[\d:.]+))?'/g)]

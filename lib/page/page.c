@@ -19,21 +19,30 @@
 #define SCRIPT "text/javascript; charset=utf-8"
 
 /* Path, file, type. The Makefile finds the files by this list's third column. */
-#define FILES(X)                                            \
-    X(index, "/", "index.html", "text/html; charset=utf-8") \
-    X(style, "/page/page.css", "page.css", "text/css")      \
-    X(icon, "/page/icon.svg", "icon.svg", "image/svg+xml")  \
-    X(dygraph, "/page/dygraph.js", "dygraph.js", SCRIPT)    \
-    X(page, "/page/page.js", "page.js", SCRIPT)             \
-    X(api, "/page/api.js", "api.js", SCRIPT)                \
-    X(dom, "/page/dom.js", "dom.js", SCRIPT)                \
-    X(influxql, "/page/influxql.js", "influxql.js", SCRIPT) \
-    X(tree, "/page/tree.js", "tree.js", SCRIPT)             \
-    X(editor, "/page/editor.js", "editor.js", SCRIPT)       \
-    X(range, "/page/range.js", "range.js", SCRIPT)          \
-    X(pickers, "/page/pickers.js", "pickers.js", SCRIPT)    \
-    X(chart, "/page/chart.js", "chart.js", SCRIPT)          \
-    X(table, "/page/table.js", "table.js", SCRIPT)          \
+#define FILES(X)                                               \
+    X(index, "/", "index.html", "text/html; charset=utf-8")    \
+    X(style, "/page/page.css", "page.css", "text/css")         \
+    X(icon, "/page/icon.svg", "icon.svg", "image/svg+xml")     \
+    X(dygraph, "/page/dygraph.js", "dygraph.js", SCRIPT)       \
+    X(page, "/page/page.js", "page.js", SCRIPT)                \
+    X(state, "/page/state.js", "state.js", SCRIPT)             \
+    X(selection, "/page/selection.js", "selection.js", SCRIPT) \
+    X(time, "/page/time.js", "time.js", SCRIPT)                \
+    X(answer, "/page/answer.js", "answer.js", SCRIPT)          \
+    X(confirm, "/page/confirm.js", "confirm.js", SCRIPT)       \
+    X(counts, "/page/counts.js", "counts.js", SCRIPT)          \
+    X(lanes, "/page/lanes.js", "lanes.js", SCRIPT)             \
+    X(sheet, "/page/sheet.js", "sheet.js", SCRIPT)             \
+    X(api, "/page/api.js", "api.js", SCRIPT)                   \
+    X(dom, "/page/dom.js", "dom.js", SCRIPT)                   \
+    X(influxql, "/page/influxql.js", "influxql.js", SCRIPT)    \
+    X(tree, "/page/tree.js", "tree.js", SCRIPT)                \
+    X(editor, "/page/editor.js", "editor.js", SCRIPT)          \
+    X(range, "/page/range.js", "range.js", SCRIPT)             \
+    X(pickers, "/page/pickers.js", "pickers.js", SCRIPT)       \
+    X(pivot, "/page/pivot.js", "pivot.js", SCRIPT)             \
+    X(chart, "/page/chart.js", "chart.js", SCRIPT)             \
+    X(table, "/page/table.js", "table.js", SCRIPT)             \
     X(server, "/page/server.js", "server.js", SCRIPT)
 
 /* TSM_PAGE is the folder with the packed files. */

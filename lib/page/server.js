@@ -1,8 +1,9 @@
 // server.js: the second view, for whoever runs the server. Each section is a function that returns what
 // it shows, and says how often it wants to be asked. A further one is a further line in `sections`.
 import { $, el, name, show } from "./dom.js";
-import { ask, group, metrics, rows } from "./api.js";
+import { Forbidden, ask, group, health, metrics, rows } from "./api.js";
 import { quote } from "./influxql.js";
+import { change, state } from "./state.js";
 import { formatCount, formatNumber, table } from "./table.js";
 
 const SLOW = 1; // seconds
@@ -27,6 +28,44 @@ const since = (seconds) => {
     return `${Math.floor(seconds / length)} ${unit}`;
 };
 
+// [label, value, class] as tiles.
+const tiles = (list) =>
+    el(
+        "dl",
+        {},
+        list.map(([label, value, className = ""]) =>
+            el("div", { className }, el("dt", {}, name(label)), el("dd", {}, value)),
+        ),
+    );
+
+/* ---- is all well? ---- */
+
+// A proxy has no group, and only a spool on its disk.
+async function verdict() {
+    const [own, { status, message }, m] = await Promise.all([group(), health(), metrics()]);
+    const isReady = status === "pass" && message === "ready for queries and writes";
+    const word = own && own.state !== "healthy" ? own.state : isReady ? "healthy" : "degraded";
+    const list = [["State", word, word === "healthy" ? "good" : "bad"]];
+    const free = m.tsmkit_disk_free_bytes ?? m.tsmkit_proxy_disk_free_bytes,
+        total = m.tsmkit_disk_total_bytes ?? m.tsmkit_proxy_disk_total_bytes;
+    if (total)
+        list.push([`Free disk, of ${size(total)}`, size(free), free < total / 10 ? "bad" : ""]);
+    const cause = own?.trouble || (isReady ? "" : message);
+    return [tiles(list), cause ? el("p", { className: "bad" }, cause) : null];
+}
+
+async function databaseSizes() {
+    const [databases, shards] = await Promise.all([
+        rows("SHOW DATABASES"),
+        rows("SHOW STATS FOR 'shard'"),
+    ]);
+    const bytesOf = (db) => shards.reduce((n, s) => n + (s.database === db ? s.diskBytes : 0), 0);
+    const list = databases.map((d) => [d.name, bytesOf(d.name)]).sort((a, b) => b[1] - a[1]);
+    return list.length
+        ? [tiles(list.map(([db, bytes]) => [db, bytes ? size(bytes) : "none"]))]
+        : [];
+}
+
 /* ---- figures ---- */
 
 let before = null; // the last figures, for rates
@@ -50,13 +89,7 @@ async function figures() {
         ["Running for", since(Date.now() / 1000 - m.process_start_time_seconds)],
     ];
     before = m;
-    return [
-        el(
-            "dl",
-            {},
-            list.map(([label, value]) => el("div", {}, el("dt", {}, label), el("dd", {}, value))),
-        ),
-    ];
+    return [tiles(list)];
 }
 
 /* ---- the group of servers ---- */
@@ -89,9 +122,9 @@ function memberTable(title, { state, members, trouble }) {
 
 async function groupTable() {
     const own = await group(),
-        others = own.groups || [];
+        others = own?.groups || [];
     // The section does not show for a healthy server that is alone.
-    if (own.members.length < 2 && !others.length && own.state === "healthy") return [];
+    if (!own || (own.members.length < 2 && !others.length && own.state === "healthy")) return [];
     return [
         ...memberTable("State", own),
         ...others.flatMap((g) => memberTable(g.number ? `Group ${g.number}` : "First group", g)),
@@ -101,7 +134,7 @@ async function groupTable() {
 /* ---- stores: where finished files are kept ---- */
 
 async function storeTable() {
-    const { stores, missing_copies: missing } = await group();
+    const { stores, missing_copies: missing } = (await group()) || {};
     if (!stores?.length) return [];
     const known = (value, text) => (value === undefined ? "" : text(value));
     return [
@@ -134,8 +167,7 @@ function seconds(duration) {
 
 async function end(id, button) {
     button.disabled = true;
-    const { results } = await ask(`KILL QUERY ${id}`, { read_only: false });
-    button.title = results[0]?.error || "";
+    await rows(`KILL QUERY ${id}`, { read_only: false }).catch((e) => (button.title = e.message));
 }
 
 function queryTable(list, button) {
@@ -179,14 +211,12 @@ async function queries() {
 
 /* ---- series by tag ---- */
 
-let database = "";
-
 // Which tag makes the series many? That with the most values.
 async function series() {
     const databases = (await rows("SHOW DATABASES")).map((r) => r.name);
-    database = databases.includes(database)
-        ? database
-        : databases.find((d) => d !== "_internal") || "";
+    const database = databases.includes(state.db)
+        ? state.db
+        : databases.find((d) => d !== "_internal");
     const select = el(
         "select",
         { "aria-label": "Database", id: "series-of" },
@@ -194,6 +224,14 @@ async function series() {
     );
     select.value = database;
     if (!database) return [];
+    const refused = (e) => {
+        if (!(e instanceof Forbidden)) throw e;
+        return el("p", {}, "You may not read this database.");
+    };
+    return [select, await seriesTable(database).catch(refused)];
+}
+
+async function seriesTable(database) {
     const on = ` ON ${quote(database)}`;
     const [counts, keys] = await Promise.all([
         rows("SHOW SERIES EXACT CARDINALITY" + on),
@@ -230,13 +268,10 @@ async function series() {
             ];
         })
         .sort((a, b) => b[1] - a[1]);
-    return [
-        select,
-        table(
-            ["measurement", "series", "values of each tag"],
-            lines.map(([m, n, list]) => [m, n, el("span", {}, list)]),
-        ),
-    ];
+    return table(
+        ["measurement", "series", "values of each tag"],
+        lines.map(([m, n, list]) => [m, n, el("span", {}, list)]),
+    );
 }
 
 /* ---- shards ---- */
@@ -283,6 +318,8 @@ async function shards() {
 
 // Title, function, seconds until it is asked again (0: when the view is opened).
 const sections = [
+    ["Health", verdict, 2],
+    ["Databases: data files on this server", databaseSizes, 0],
     ["Now", figures, 2],
     ["Group", groupTable, 2],
     ["Stores", storeTable, 10],
@@ -291,43 +328,33 @@ const sections = [
     ["Shards", shards, 0],
 ];
 
-const timers = new Set();
-
+// A section that the user may not see is left out. It ends when the view is left.
 async function refresh(place, load, every) {
     try {
         show(place, await load());
     } catch (e) {
-        show(place, el("p", { className: "bad" }, e.message));
+        if (!(e instanceof Forbidden)) show(place, el("p", { className: "bad" }, e.message));
+        else if (place.isConnected) return void ($("more-for-admin").hidden = false);
     }
-    if (every && !$("server").hidden) {
-        const timer = setTimeout(() => {
-            timers.delete(timer);
-            refresh(place, load, every);
-        }, every * 1000);
-        timers.add(timer);
-    }
+    if (every) setTimeout(() => place.isConnected && refresh(place, load, every), every * 1000);
 }
 
-export function showServer() {
+export function drawServer() {
+    if (state.view !== "server") return $("server").replaceChildren();
     const places = sections.map(([title, load, every]) => {
         const place = el("div");
         refresh(place, load, every);
         return el("section", { "aria-label": title }, el("h2", {}, title), place);
     });
-    $("server").replaceChildren(...places);
+    const more = el(
+        "p",
+        { id: "more-for-admin", hidden: true },
+        "An administrator sees more here.",
+    );
+    $("server").replaceChildren(...places, more);
     $("server").onclick = (event) => {
         const id = event.target.dataset?.end;
         if (id) end(id, event.target);
     };
-    $("server").onchange = (event) => {
-        if (event.target.id === "series-of") {
-            database = event.target.value;
-            refresh(event.target.parentElement, series, 0);
-        }
-    };
-}
-
-export function hideServer() {
-    timers.forEach(clearTimeout);
-    timers.clear();
+    $("server").onchange = (event) => change({ db: event.target.value });
 }

@@ -1,20 +1,10 @@
 // table.js: answers as tables. Series with the same columns and tags share one.
 import { el, name } from "./dom.js";
+import { isNumber } from "./api.js";
+import { formatTime } from "./time.js";
 
 const FIRST_ROWS = 100,
     MORE_ROWS = 1000;
-
-// A time of the API as a text, or milliseconds since 1970; in the time of the reader's place.
-export function formatTime(time) {
-    const d = new Date(time);
-    const two = (n) => String(n).padStart(2, "0");
-    const day = [d.getFullYear(), two(d.getMonth() + 1), two(d.getDate())].join("-");
-    const clock = [d.getHours(), d.getMinutes(), d.getSeconds()].map(two).join(":");
-    const text = typeof time === "string" ? time : d.toISOString().replace(".000", "");
-    return `${day} ${clock}${/\.\d+/.exec(text) || ""}`; // the fraction may have nanoseconds
-}
-
-export const timeZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 // 1,234,567. toLocaleString() does it too, but its first call takes as long as the whole chart.
 export const formatCount = (n) => String(n).replace(/\B(?=(\d{3})+$)/g, ",");
@@ -29,17 +19,16 @@ export function formatNumber(n, decimals = 0) {
         : String(Number(n.toPrecision(digits)));
 }
 
-const heading = (column) =>
-    el("th", { scope: "col" }, name(column), column === "time" ? ` (${timeZone()})` : null);
+const heading = (column, zone) =>
+    el("th", { scope: "col" }, name(column), column === "time" ? ` (${zone})` : null);
 
-function cell(value, column) {
+function cell(value, column, zone) {
     if (value === null || value === undefined) return el("td");
     if (column === "time" && typeof value === "string")
-        return el("td", { title: value, className: "time" }, formatTime(value));
+        return el("td", { title: value, className: "time" }, formatTime(value, zone));
     if (typeof value === "number" && !Number.isInteger(value))
         return el("td", { title: value, className: "number" }, formatNumber(value, 2));
-    const number =
-        typeof value === "number" || (typeof value === "string" && /^-?\d{16,}$/.test(value));
+    const number = isNumber(value);
     return el(
         "td",
         { className: number ? "number" : "" },
@@ -48,7 +37,7 @@ function cell(value, column) {
 }
 
 // columns: names; rows: arrays of values or of elements.
-export function table(columns, rows, caption = "") {
+export function table(columns, rows, caption = "", zone = "UTC") {
     const body = el("tbody");
     const more = el("button", { type: "button" });
     let shown = 0;
@@ -58,7 +47,9 @@ export function table(columns, rows, caption = "") {
                 el(
                     "tr",
                     {},
-                    row.map((v, i) => (v instanceof Node ? el("td", {}, v) : cell(v, columns[i]))),
+                    row.map((v, i) =>
+                        v instanceof Node ? el("td", {}, v) : cell(v, columns[i], zone),
+                    ),
                 ),
             ),
         );
@@ -75,7 +66,15 @@ export function table(columns, rows, caption = "") {
             "table",
             {},
             caption && el("caption", {}, name(caption)),
-            el("thead", {}, el("tr", {}, columns.map(heading))),
+            el(
+                "thead",
+                {},
+                el(
+                    "tr",
+                    {},
+                    columns.map((column) => heading(column, zone)),
+                ),
+            ),
             body,
         ),
         more,
@@ -98,7 +97,7 @@ export function renewTables(parent, next) {
     });
 }
 
-export function tables(results) {
+export function tables(results, zone) {
     const groups = new Map();
     for (const s of results.flatMap((r) => r.series)) {
         const tags = Object.keys(s.tags || {}),
@@ -119,6 +118,7 @@ export function tables(results) {
                 ]),
             ),
             several ? "" : series[0].name || "",
+            zone,
         );
     });
 }

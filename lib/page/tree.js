@@ -1,166 +1,104 @@
 // tree.js: databases, their measurements, and the tags and fields of these. A click on a field, a
-// tag or a value writes a query.
+// tag or a value changes the selection in the state, and drawTree() marks what is selected.
 import { $, el, name } from "./dom.js";
-import { rows } from "./api.js";
-import { intervalOf, measurementOf, quote, quoteText } from "./influxql.js";
-import { functionFor, split, withInterval } from "./pickers.js";
-import { duration } from "./range.js";
+import { ApiError, rows } from "./api.js";
+import { intervalOf, quote } from "./influxql.js";
+import { isAt, movedTo, sourceOf, toggled } from "./selection.js";
+import { change, state } from "./state.js";
+import { duration } from "./time.js";
 
-const MOST = 500; // names that are shown of a list; the rest is found by the filter
+const MOST = 500; // names that are shown of a list
+const MOST_OPENED = 10; // measurements that a search opens, to show their fields
 
-// What has been clicked: all of it belongs to one measurement in one retention policy.
-let chosen = {
-    database: "",
-    source: "", // as it stands after FROM
-    fields: new Map(),
-    tags: new Set(),
-    values: new Map(),
-};
-let changed = () => {}; // is told (database, query)
-let filters = []; // a function for each open database: shows what the filter lets through
+let databases = null; // their names; null until the server has told them
 
-// What the completion knows: the measurements of one database, and the names in one of them.
-export const schema = {
-    databases: [],
-    database: "",
-    measurements: [],
-    measurement: "",
-    fields: [],
-    tags: [],
-};
+const wanted = () => $("filter").value.trim().toLowerCase();
+const matches = (text) => text.toLowerCase().includes(wanted());
+const note = (text) => el("p", {}, text);
 
-function query() {
-    const { source, fields, tags, values } = chosen;
-    const columns = [...fields].map(
-        ([f, type]) => `${functionFor(source, quote(f), type)}(${quote(f)}) AS ${quote(f)}`,
-    );
-    const conditions = [...values].map(([tag, list]) => {
-        const any = [...list].map((v) => `${quote(tag)} = ${quoteText(v)}`).join(" OR ");
-        return list.size > 1 ? `(${any})` : any;
-    });
-    const where = ["time >= $from", "time < $to", ...conditions].join(" AND ");
-    const groups = ["time($step)", ...[...tags].map(quote)].join(", ");
-    return withInterval(
-        `SELECT ${columns.join(", ")} FROM ${source} ` +
-            `WHERE ${where} GROUP BY ${groups} fill(none)`,
-    );
+// Each element of the tree that depends on the state or the search has a function draw().
+function drawParts() {
+    for (const part of $("tree").querySelectorAll("details, .leaf, .found")) part.draw();
 }
 
-// A button that is pressed or not.
-function toggle(label, isPressed, press, note = "") {
-    const b = el(
-        "button",
-        { type: "button", className: "leaf" },
-        name(label),
-        note && el("small", {}, note),
-    );
-    b.refresh = () => b.setAttribute("aria-pressed", isPressed());
-    b.refresh();
+// A button that adds an item to a list of the state, or takes it out.
+/** @type {(label: string, place: object, list: string, item: any, type?: string) => Element} */
+function leaf(label, place, list, item, type = "") {
+    const b = el("button", { type: "button", className: "leaf" }, name(label));
+    if (type) b.append(el("small", {}, type));
+    const isListed = () => toggled(state[list], item).length < state[list].length;
+    b.draw = () => b.setAttribute("aria-pressed", isAt(state, place) && isListed());
     b.onclick = () => {
-        press();
-        for (const other of $("tree").querySelectorAll("button.leaf")) other.refresh?.();
-        if (chosen.fields.size) changed(chosen.database, query());
+        const start = movedTo(state, place);
+        change({ ...start, [list]: toggled(start[list], item) });
     };
     return b;
 }
 
-function choose(database, source) {
-    if (chosen.database !== database || chosen.source !== source)
-        chosen = { database, source, fields: new Map(), tags: new Set(), values: new Map() };
-    return chosen;
-}
-
-const isChosen = (database, source) =>
-    chosen.database === database && chosen.source === source;
-
-// A part that asks for its content when it is opened first.
-function branch(label, load, note = "") {
+// A part that asks for its content when it is opened first. It opens by itself when holds() turns
+// true: then something in it is selected or searched for.
+function branch(label, load, holds, type = "") {
     const list = el("div", { className: "branch" });
-    const d = el(
-        "details",
-        {},
-        el("summary", {}, name(label), note && el("small", {}, note)),
-        list,
-    );
+    const summary = el("summary", {}, name(label), type && el("small", {}, type));
+    const d = el("details", {}, summary, list);
+    let held = false,
+        loaded = false;
+    d.draw = () => {
+        if (holds() && holds() !== held) d.open = true;
+        held = holds();
+    };
     d.ontoggle = async () => {
-        if (!d.open || d.loaded) return;
-        d.loaded = true;
+        if (!d.open || loaded) return;
+        loaded = true;
         try {
             const items = await load();
-            list.replaceChildren(...(items.length ? items : [el("p", {}, "nothing here")]));
+            list.replaceChildren(...(items.length ? items : [note("nothing here")]));
+            drawParts();
         } catch (e) {
-            d.loaded = false;
+            loaded = false;
             list.replaceChildren(el("p", { className: "bad" }, e.message));
         }
     };
     return d;
 }
 
-function tagBranch(database, source, tag) {
-    return branch(
-        tag,
-        async () => {
-            const found = await rows(
-                `SHOW TAG VALUES FROM ${source} WITH KEY = ${quote(tag)} LIMIT ${MOST}`,
-                { db: database },
-            );
-            const one = toggle(
-                "a line for each",
-                () => isChosen(database, source) && chosen.tags.has(tag),
-                () => {
-                    const { tags } = choose(database, source);
-                    tags.delete(tag) || tags.add(tag);
-                },
-            );
-            return [
-                one,
-                ...found.map(({ value }) =>
-                    toggle(
-                        value,
-                        () =>
-                            isChosen(database, source) && !!chosen.values.get(tag)?.has(value),
-                        () => {
-                            const { values } = choose(database, source);
-                            const list = values.get(tag) || new Set();
-                            list.delete(value) || list.add(value);
-                            list.size ? values.set(tag, list) : values.delete(tag);
-                        },
-                    ),
-                ),
-            ];
-        },
-        "tag",
-    );
+function tagBranch(place, tag) {
+    const chosen = () => (isAt(state, place) ? state.values.filter(([t]) => t === tag) : []);
+    const load = async () => {
+        const query = `SHOW TAG VALUES FROM ${sourceOf(place)} WITH KEY = ${quote(tag)}`;
+        const found = await rows(`${query} LIMIT ${MOST + 1}`, { db: place.db });
+        const values = [...found.slice(0, MOST).map((r) => r.value), ...chosen().map(([, v]) => v)];
+        return [
+            leaf("a line for each", place, "groups", tag),
+            ...[...new Set(values)].map((value) => leaf(value, place, "values", [tag, value])),
+            found.length > MOST ? note(`only the first ${MOST}`) : "",
+        ];
+    };
+    const isGroup = () => isAt(state, place) && state.groups.includes(tag);
+    return branch(tag, load, () => isGroup() || chosen().length > 0, "tag");
 }
 
-function fieldToggle(database, source, { fieldKey, fieldType }) {
-    return toggle(
-        fieldKey,
-        () => isChosen(database, source) && chosen.fields.has(fieldKey),
-        () => {
-            const { fields } = choose(database, source);
-            fields.delete(fieldKey) || fields.set(fieldKey, fieldType);
-        },
-        fieldType,
-    );
-}
-
-const sourceOf = (policy, measurement) =>
-    (policy.default ? "" : quote(policy.name) + ".") + quote(measurement);
-
-// A line that names the policies to click, if that of a clicked query does not reach `age` back.
-export async function describeExpiry(query, age, db, signal) {
-    if (!split(query)) return "";
-    const measurement = measurementOf(query),
-        from = (policy) => "FROM " + sourceOf(policy, measurement),
-        keeps = (policy) => intervalOf(`time(${policy.duration})`).length || Infinity;
+// The default one comes first. `key` is how the state names a policy.
+async function policiesOf(db, signal = undefined) {
     const policies = await rows("SHOW RETENTION POLICIES", { db }, signal);
-    const own = policies.find((policy) => from(policy) === split(query).from);
+    policies.sort((a, b) => b.default - a.default);
+    return policies.map((policy) => ({ ...policy, key: policy.default ? "" : policy.name }));
+}
+
+// A line that names the policies to click, if that of the selection does not reach `age` back.
+/** @type {(s: import("./state.js").State, age: number, signal?: AbortSignal) => Promise<string>} */
+export async function describeExpiry({ db, policy, measurement }, age, signal) {
+    if (!measurement) return "";
+    const keeps = (p) => intervalOf(`time(${p.duration})`).length || Infinity;
+    const policies = await policiesOf(db, signal);
+    const own = policies.find((p) => p.key === policy);
     if (!own || !(age > keeps(own))) return "";
     const others = [];
-    for (const policy of policies.filter((p) => keeps(p) > keeps(own)))
-        if ((await rows("SHOW FIELD KEYS " + from(policy), { db }, signal)).length)
-            others.push(quote(policy.name));
+    for (const other of policies.filter((p) => keeps(p) > keeps(own))) {
+        const source = sourceOf({ policy: other.key, measurement });
+        if ((await rows("SHOW FIELD KEYS FROM " + source, { db }, signal)).length)
+            others.push(quote(other.name));
+    }
     if (!others.length) return "";
     return (
         `The range begins before the ${duration(keeps(own))} that ${quote(own.name)} keeps. ` +
@@ -168,46 +106,79 @@ export async function describeExpiry(query, age, db, signal) {
     );
 }
 
-// The names in the default retention policy, then a branch for each other one that has fields.
-function measurementBranch(database, measurement) {
-    return branch(measurement, async () => {
-        const [policies, tags] = await Promise.all([
-            rows("SHOW RETENTION POLICIES", { db: database }),
-            rows(`SHOW TAG KEYS FROM ${quote(measurement)}`, { db: database }),
-        ]);
-        policies.sort((a, b) => b.default - a.default);
-        const parts = policies.map(async (policy) => {
-            const source = sourceOf(policy, measurement);
-            const fields = await rows(`SHOW FIELD KEYS FROM ${source}`, { db: database });
-            if (!fields.length) return [];
-            const names = () => [
-                ...fields.map((field) => fieldToggle(database, source, field)),
-                ...tags.map(({ tagKey }) => tagBranch(database, source, tagKey)),
-            ];
-            return policy.default ? names() : branch(policy.name, names, "retention policy");
-        });
-        return (await Promise.all(parts)).flat();
-    });
+// The fields and tags in a policy. All but the default one have a branch of their own.
+async function policyParts(place, tags) {
+    const fields = await rows(`SHOW FIELD KEYS FROM ${sourceOf(place)}`, { db: place.db });
+    if (!fields.length) return [];
+    const names = () => [
+        ...fields.map(({ fieldKey: name, fieldType: type }) =>
+            leaf(name, place, "fields", { name, type }, type),
+        ),
+        ...tags.map(({ tagKey }) => tagBranch(place, tagKey)),
+    ];
+    const holds = () => isAt(state, place) || (wanted() && fields.some((f) => matches(f.fieldKey)));
+    return place.policy ? branch(place.policy, names, holds, "retention policy") : names();
 }
 
-function databaseBranch(database) {
-    return branch(database, async () => {
-        const names = (await rows("SHOW MEASUREMENTS", { db: database })).map((r) => r.name);
-        const list = el("div");
-        const refresh = () => {
-            const wanted = $("filter").value.toLowerCase();
-            const found = names.filter((n) => n.toLowerCase().includes(wanted));
-            list.replaceChildren(
-                ...found.slice(0, MOST).map((m) => measurementBranch(database, m)),
-                found.length > MOST
-                    ? el("p", {}, `${found.length - MOST} more: use the filter above`)
-                    : "",
-            );
-        };
-        filters.push(refresh);
-        refresh();
-        return names.length ? [list] : [];
-    });
+function measurementBranch(db, measurement, isFound) {
+    const load = async () => {
+        const [policies, tags] = await Promise.all([
+            policiesOf(db),
+            rows(`SHOW TAG KEYS FROM ${quote(measurement)}`, { db }),
+        ]);
+        const parts = policies.map(({ key }) =>
+            policyParts({ db, policy: key, measurement }, tags),
+        );
+        return (await Promise.all(parts)).flat();
+    };
+    const isChosen = () => state.db === db && state.measurement === measurement;
+    return branch(measurement, load, () => isFound || isChosen());
+}
+
+// {series, fieldKey} for the fields of all measurements in all policies.
+async function allFields(db) {
+    const sources = (await policiesOf(db)).map((policy) => quote(policy.name) + "./.*/");
+    return sources.length ? rows("SHOW FIELD KEYS FROM " + sources.join(", "), { db }) : [];
+}
+
+// The measurements that the search finds by their name or a field, and the selected one.
+function measurementList(db, names) {
+    const list = el("div", { className: "found" });
+    let fields = null, // a promise, from the first search on
+        drawn = null; // the search and the names that the list has
+    list.draw = async () => {
+        const search = wanted(),
+            chosen = state.db === db && names.includes(state.measurement) && state.measurement;
+        if (drawn?.search === search && (!chosen || drawn.names.includes(chosen))) return;
+        const known = search ? await (fields ??= allFields(db).catch((e) => e)) : [];
+        if (search !== wanted()) return;
+        if (known instanceof Error) {
+            fields = drawn = null;
+            return list.replaceChildren(note(known.message));
+        }
+        const byField = new Set(known.filter((f) => matches(f.fieldKey)).map((f) => f.series));
+        const found = names.filter((n) => matches(n) || byField.has(n));
+        const opens = (m) => byField.size <= MOST_OPENED && byField.has(m);
+        drawn = { search, names: [...new Set([...found.slice(0, MOST), chosen || []].flat())] };
+        list.replaceChildren(
+            found.length ? "" : note("nothing found"),
+            ...drawn.names.map((m) => measurementBranch(db, m, opens(m))),
+            found.length > MOST ? note(`${found.length - MOST} more: use the search above`) : "",
+        );
+        list.querySelectorAll("details").forEach((d) => d.draw());
+    };
+    return list;
+}
+
+// That of the state, or else the one that Run would take.
+const currentDatabase = () => state.db || databases?.find((db) => db !== "_internal") || "";
+
+function databaseBranch(db) {
+    const load = async () => {
+        const names = (await rows("SHOW MEASUREMENTS", { db })).map((r) => r.name);
+        return names.length ? [measurementList(db, names)] : [];
+    };
+    return branch(db, load, () => wanted() || db === currentDatabase());
 }
 
 // Up and Down go from one line of the tree to the next, Right opens and Left closes.
@@ -228,42 +199,37 @@ function onKey(event) {
     event.preventDefault();
 }
 
-// Shows all databases. onQuery is called with (database, query) when something has been chosen.
-export async function showTree(onQuery) {
-    changed = onQuery;
-    $("tree").onkeydown = onKey;
-    $("filter").oninput = () => filters.forEach((refresh) => refresh());
-    filters = [];
-    schema.databases = (await rows("SHOW DATABASES")).map((r) => r.name);
-    const branches = schema.databases.map(databaseBranch);
-    $("tree").replaceChildren(
-        ...(branches.length ? branches : [el("p", {}, "There is no database yet.")]),
-    );
-    const own = schema.databases.findIndex((d) => d !== "_internal");
-    if (own >= 0) branches[own].open = true;
+// Also draws the list of databases beside Run. One that does not exist cannot be chosen there.
+export function drawTree() {
+    const db = currentDatabase(),
+        options = (databases || []).map((value) => el("option", { value }, value));
+    if (!databases?.includes(db)) {
+        const label = databases && db ? db + " (not found)" : db;
+        options.push(el("option", { value: db, hidden: true }, label));
+    }
+    $("database").replaceChildren(...options);
+    $("database").value = db;
+    drawParts();
 }
 
-// Learns the names that a query on this database may use, for the completion. False: they are known.
-export async function learn(database, measurement) {
-    const db = { db: database };
-    let news = false;
-    if (database !== schema.database) {
-        const measurements = (await rows("SHOW MEASUREMENTS", db)).map((r) => r.name);
-        Object.assign(schema, { database, measurements, measurement: "", fields: [], tags: [] });
-        news = true;
+// Asks for the databases. The tree is made anew if they differ, or if a query has `changed` data.
+export async function listDatabases(changed = false) {
+    try {
+        const names = (await rows("SHOW DATABASES")).map((r) => r.name);
+        if (!changed && JSON.stringify(names) === JSON.stringify(databases)) return;
+        databases = names;
+        const branches = names.length
+            ? names.map(databaseBranch)
+            : [note("There is no database yet.")];
+        $("tree").replaceChildren(...branches);
+        drawTree();
+    } catch (e) {
+        if (!(e instanceof ApiError)) throw e;
+        if (!databases) $("tree").replaceChildren(el("p", { className: "bad" }, e.message));
     }
-    if (measurement !== schema.measurement && schema.measurements.includes(measurement)) {
-        const from = ` FROM ${quote(measurement)}`;
-        const [fields, tags] = await Promise.all([
-            rows("SHOW FIELD KEYS" + from, db),
-            rows("SHOW TAG KEYS" + from, db),
-        ]);
-        Object.assign(schema, {
-            measurement,
-            fields: fields.map((r) => r.fieldKey),
-            tags: tags.map((r) => r.tagKey),
-        });
-        news = true;
-    }
-    return news;
+}
+
+export function prepareTree() {
+    $("tree").onkeydown = onKey;
+    $("filter").oninput = drawParts;
 }

@@ -31,14 +31,15 @@ class Browser:
         self.into, theirs_out = os.pipe()
         options = ["--headless=new", "--remote-debugging-pipe", "--no-sandbox", "--disable-gpu", "--no-first-run",
                    "--disable-dev-shm-usage", "--disable-background-networking", "--disable-extensions",
-                   "--hide-scrollbars", "--user-data-dir=" + self.profile]
+                   "--hide-scrollbars", "--ignore-certificate-errors",
+                   "--disable-ipc-flooding-protection", "--user-data-dir=" + self.profile]
         self.process = subprocess.Popen(
             ["bash", "-c", 'exec "$@" 3<&%d 4>&%d' % (theirs_in, theirs_out), "bash", "chromium", *options],
             pass_fds=(theirs_in, theirs_out), stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL)
         os.close(theirs_in)
         os.close(theirs_out)
-        self.rest, self.number, self.events = b"", 0, []
+        self.rest, self.number, self.events, self.contexts = b"", 0, [], []
         return self
 
     def __exit__(self, *exc):
@@ -81,17 +82,26 @@ class Browser:
                 self.events.append(answer)
         raise RuntimeError(method + ": no answer")
 
-    def open(self, url, width=1200, height=800, dark=False, phone=False):
+    def open(self, url, width=1200, height=800, dark=False, phone=False, zone=None):
         context = self.call("Target.createBrowserContext")["browserContextId"]
+        self.contexts.append(context)
         target = self.call("Target.createTarget", url="about:blank", browserContextId=context)["targetId"]
         tab = Tab(self, self.call("Target.attachToTarget", targetId=target, flatten=True)["sessionId"])
         for domain in ("Page", "Runtime", "Log"):
             tab.call(domain + ".enable")
         tab.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=phone)
+        tab.call("Emulation.setTouchEmulationEnabled", enabled=phone)
+        if zone:
+            tab.call("Emulation.setTimezoneOverride", timezoneId=zone)
         tab.call("Emulation.setEmulatedMedia",
                  features=[{"name": "prefers-color-scheme", "value": "dark" if dark else "light"}])
         tab.go(url)
         return tab
+
+    def close_tabs(self):
+        while self.contexts:
+            self.call("Target.disposeBrowserContext", browserContextId=self.contexts.pop())
+        self.events.clear()
 
 
 class Tab:
@@ -125,14 +135,20 @@ class Tab:
             return r.width && r.height && [r.x + r.width / 2, r.y + r.height / 2];
         })()""" % json.dumps(selector))
 
-    def mouse(self, kind, x, y, pressed=1):
+    def mouse(self, kind, x, y, pressed=1, clicks=1):
         self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left" if pressed else "none",
-                  buttons=pressed, clickCount=1 if kind != "mouseMoved" else 0)
+                  buttons=pressed, clickCount=clicks if kind != "mouseMoved" else 0)
 
-    def click(self, selector):
+    def click(self, selector, times=1):
         x, y = self.place(selector)
-        self.mouse("mousePressed", x, y)
-        self.mouse("mouseReleased", x, y)
+        for clicks in range(1, times + 1):
+            self.mouse("mousePressed", x, y, clicks=clicks)
+            self.mouse("mouseReleased", x, y, clicks=clicks)
+
+    def tap(self, selector):
+        x, y = self.place(selector)
+        self.call("Input.dispatchTouchEvent", type="touchStart", touchPoints=[{"x": x, "y": y}])
+        self.call("Input.dispatchTouchEvent", type="touchEnd", touchPoints=[])
 
     def drag(self, selector, start, end):
         """Across an element, between two parts of its width."""
