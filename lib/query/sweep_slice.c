@@ -138,11 +138,25 @@ static void keep_value(struct tsm_points *to, struct tsm_point p, struct tsm_fie
 
 typedef void value_fn(struct slice *s, const struct tsm_point *p, const struct tsm_field *f);
 
+/* A large table of stored values is not in the cache. */
+static void prefetch_value(const struct slice *s, const struct tsm_point *p,
+                           const struct tsm_field *f)
+{
+    __builtin_prefetch(
+        &s->stored.slots[mix(row_of(p, f), (uint64_t)p->time) & (s->stored.cap - 1)]);
+}
+
 static void each_value(struct slice *s, const struct tsm_points *points, value_fn *take)
 {
-    for (size_t k = 0; k < points->n; k++)
-        for (uint32_t i = 0; i < points->points[k].nfields; i++)
-            take(s, &points->points[k], &points->fields[points->points[k].first_field + i]);
+    enum { AHEAD = 4, CACHED = 1 << 16 };
+    for (size_t k = 0; k < points->n; k++) {
+        const struct tsm_point *p = &points->points[k];
+        if (k + AHEAD < points->n && s->stored.cap > CACHED && !s->q->downsamples)
+            for (uint32_t i = 0; i < p[AHEAD].nfields; i++)
+                prefetch_value(s, p + AHEAD, &points->fields[p[AHEAD].first_field + i]);
+        for (uint32_t i = 0; i < p->nfields; i++)
+            take(s, p, &points->fields[p->first_field + i]);
+    }
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */

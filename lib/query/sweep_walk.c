@@ -7,7 +7,12 @@
 #include "base/banned.h"
 
 #define QUICK (TSM_SEC / 4) /* Slices widen up to this time, as other queries wait meanwhile. */
-enum { FIRST_WIDTH = 64, MOST_VALUES = 1 << 20 };
+enum {
+    FIRST_WIDTH = 64,
+    /* A statement's cost for each series outweighs so few intervals: fewer are hardly quicker. */
+    FEW_INTERVALS = 16,
+    VALUE_BYTES = 64, /* in the tables of a slice, while they grow */
+};
 
 bool tsm_sweep_error_passes(int code)
 {
@@ -93,7 +98,8 @@ static int take_slice(const struct tsm_continuous_options *opt, const struct tsm
     const bool cut = (s.to - s.from) / schedule->interval > w->width;
     if (cut)
         s.to = later(next, tsm_schedule_floor(schedule, s.from + w->width * schedule->interval));
-    s.most = s.to > next ? MOST_VALUES : SIZE_MAX;
+    const size_t most = opt->query->memory / VALUE_BYTES;
+    s.most = s.to > next ? most : SIZE_MAX;
     int64_t began = tsm_monotonic();
     int rc = tsm_sweep_slice(opt, q, &s, &w->found, err);
     int64_t took = tsm_monotonic() - began;
@@ -104,9 +110,10 @@ static int take_slice(const struct tsm_continuous_options *opt, const struct tsm
         return TSM_OK;
     }
     part->at = s.to;
-    if (took > 4 * QUICK)
-        w->width = (w->width + 1) / 2;
-    else if (rc == TSM_OK && cut && took < QUICK && s.values < MOST_VALUES / 2)
+    if (took > 4 * QUICK && w->width / 2 >= FEW_INTERVALS)
+        w->width /= 2;
+    else if (rc == TSM_OK && cut && (took < QUICK || w->width < FEW_INTERVALS) &&
+             s.values < most / 2)
         w->width *= 2;
     return rc || !s.refusal.code ? rc : tsm_err_set(err, s.refusal.code, "%s", s.refusal.msg);
 }
