@@ -10,6 +10,7 @@
 #include "api/routes.h"
 #include "http/stream.h"
 #include "query/exec/remote/evicted.h"
+#include "query/exec/remote/whole.h"
 #include "query/context/rows_stream.h"
 
 #include "base/banned.h"
@@ -47,7 +48,7 @@ static int answer(struct tsm_request *r, struct tsm_sink *sink, struct tsm_err *
         code = tsm_tasks_add(service->tasks, r->user, TSM_STR("(part of another machine's query)"),
                              TSM_STR(""), &call->control, &qo.task, err);
     if (!code)
-        code = tsm_source_answer(&qo, tsm_buf_view(&r->body), sink, err);
+        code = tsm_machine_answer(&qo, tsm_buf_view(&r->body), sink, err);
     if (!code && skipped.texts.len)
         code = tell_skipped(&skipped.texts, sink, err);
     tsm_buf_release(&skipped.texts);

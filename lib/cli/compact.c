@@ -9,7 +9,6 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
-#include "cli/server.h"
 #include "meta/meta_db.h"
 #include "store/compact/compaction_report.h"
 #include "store/disk/data_dir.h"
@@ -278,61 +277,6 @@ int tsm_compact_execute(struct tsm_compact_shard *s, const struct tsm_compaction
     s->c->totals.flushed += first_bytes(s, item, f->read_bytes);
     tsm_compaction_figures_add(&s->c->totals.figures, f);
     say_done(s->c, item, f);
-    return TSM_OK;
-}
-
-/* ---- retention ------------------------------------------------------------------------------- */
-
-static void on_expired(void *ctx, const struct tsm_expired_shard *shard, int code,
-                       const struct tsm_err *err)
-{
-    struct tsm_compact *c = ctx;
-    char text[TSM_SHARD_TEXT_MAX];
-    tsm_compact_shard_text(text, shard->db, shard->rp, shard->shard);
-    tsm_compact_note(c, text, code, err);
-    if (code != TSM_OK)
-        return;
-    c->totals.expired++;
-    c->totals.expired_bytes += shard->bytes;
-    if (c->common.verbose)
-        tsm_compact_say(c, "%s: expired, %" PRIu64 " files removed", text, shard->files);
-}
-
-/* Whether the policies are a copy of the first group's, which may be out of date. */
-static bool follows_cluster(const struct tsm_compact *c)
-{
-    struct tsm_meta m;
-    bool follows = tsm_meta_load(c->fs, c->common.data, &m, NULL) == TSM_OK && m.map.cluster &&
-                   m.map.cluster != m.cluster_id;
-    tsm_meta_release(&m);
-    return follows;
-}
-
-int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t n,
-                       struct tsm_err *err)
-{
-    struct tsm_retention r = {
-        .fs = c->fs,
-        .dir = c->common.data,
-        .holder = c->holder,
-        .now = c->expiry_time,
-        .done = on_expired,
-        .ctx = c,
-    };
-    /* It takes the clocks of a majority, and all members drop at the same entry. */
-    if (c->group || (n && follows_cluster(c))) {
-        if (n && !c->common.quiet)
-            tsm_compact_say(c, "expired shards are left to the leader of the group: %zu", n);
-        return TSM_OK;
-    }
-    int rc = tsm_compact_sweep(c, shards, &n, err);
-    if (rc != TSM_OK || !c->beside_daemon)
-        return rc != TSM_OK ? rc : tsm_retention_run(&r, shards, n, err);
-    for (size_t i = 0; i < n; i++) {
-        struct tsm_err cause = {0};
-        int code = tsm_server_drop_shard(&c->common, c->stop, shards[i].shard, &cause);
-        on_expired(c, &shards[i], code, &cause);
-    }
     return TSM_OK;
 }
 

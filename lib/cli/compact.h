@@ -141,9 +141,5 @@ void tsm_compact_note(struct tsm_compact *c, const char *shard, int code,
  * group does it by itself. */
 int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t n,
                        struct tsm_err *err);
-/* compact_sweep.c: makes the last sweep over the *n expired shards that continuous queries read,
- * unless a daemon does that. Moves the shards that may go now to the front, and counts them in *n. */
-int tsm_compact_sweep(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t *n,
-                      struct tsm_err *err);
 
 #endif

@@ -1,8 +1,9 @@
-/* far_source.c: asks tsm_source_answer() by way of bytes. */
+/* far_source.c: asks tsm_machine_answer() by way of bytes. */
 #include "far_source.h"
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "query/exec/remote/whole.h"
 #include "query/change/directory.h"
 #include "query/context/rows_stream.h"
 
@@ -13,7 +14,7 @@ static void answer(struct far_source *s, struct tsm_str question, struct tsm_out
     struct tsm_err err = {0};
     *out = (struct tsm_output){.fd = -1, .limit = SIZE_MAX};
     struct tsm_sink *w = tsm_rows_writer_new(out);
-    int code = tsm_source_answer(&s->options, question, w, &err);
+    int code = tsm_machine_answer(&s->options, question, w, &err);
     tsm_rows_writer_finish(w, code, 0, err.msg, NULL);
 }
 

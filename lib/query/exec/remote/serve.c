@@ -11,7 +11,6 @@
  */
 #include "query/exec/conflict.h"
 #include "query/exec/remote/question.h"
-#include "query/exec/remote/whole.h"
 #include "query/exec/source.h"
 
 #include "base/alloc.h"
@@ -263,8 +262,6 @@ int tsm_source_answer(const struct tsm_query_options *opt, struct tsm_str questi
                       struct tsm_sink *sink, struct tsm_err *err)
 {
     struct tsm_query_ctx q;
-    if (tsm_whole_is_asked(question))
-        return tsm_whole_answer(opt, question, sink, err);
     tsm_query_ctx_init(&q, opt);
     int code = tsm_strategy_begin(&q, err);
     if (!code)

@@ -1,10 +1,12 @@
-/* cli/compact_sweep.c: without a daemon, tsm-compact makes the last sweep over expired shards. */
+/* cli/compact_expire.c: tsm-compact removes expired shards, after their last sweep. */
 #include "cli/compact.h"
 
+#include <inttypes.h>
 #include <malloc.h>
 
 #include "base/time.h"
 #include "cli/away.h"
+#include "cli/server.h"
 #include "query/change/directory.h"
 #include "query/sweep.h"
 #include "store/disk/dir_state.h"
@@ -108,8 +110,10 @@ static int sweep_and_choose(struct expiring *x, struct tsm_expired_shard *shards
     return rc;
 }
 
-int tsm_compact_sweep(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t *n,
-                      struct tsm_err *err)
+/* Makes the last sweep over the *n expired shards that continuous queries read, unless a daemon
+ * does that. Moves the shards that may go now to the front, and counts them in *n. */
+static int sweep_first(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t *n,
+                       struct tsm_err *err)
 {
     struct expiring x = {.c = c};
     const size_t all = *n;
@@ -128,4 +132,59 @@ int tsm_compact_sweep(struct tsm_compact *c, struct tsm_expired_shard *shards, s
     tsm_continuous_list_release(&x.queries);
     tsm_meta_release(&x.meta);
     return rc;
+}
+
+/* ---- removing -------------------------------------------------------------------------------- */
+
+static void on_expired(void *ctx, const struct tsm_expired_shard *shard, int code,
+                       const struct tsm_err *err)
+{
+    struct tsm_compact *c = ctx;
+    char text[TSM_SHARD_TEXT_MAX];
+    tsm_compact_shard_text(text, shard->db, shard->rp, shard->shard);
+    tsm_compact_note(c, text, code, err);
+    if (code != TSM_OK)
+        return;
+    c->totals.expired++;
+    c->totals.expired_bytes += shard->bytes;
+    if (c->common.verbose)
+        tsm_compact_say(c, "%s: expired, %" PRIu64 " files removed", text, shard->files);
+}
+
+/* Whether the policies are a copy of the first group's, which may be out of date. */
+static bool follows_cluster(const struct tsm_compact *c)
+{
+    struct tsm_meta m;
+    bool follows = tsm_meta_load(c->fs, c->common.data, &m, NULL) == TSM_OK && m.map.cluster &&
+                   m.map.cluster != m.cluster_id;
+    tsm_meta_release(&m);
+    return follows;
+}
+
+int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t n,
+                       struct tsm_err *err)
+{
+    struct tsm_retention r = {
+        .fs = c->fs,
+        .dir = c->common.data,
+        .holder = c->holder,
+        .now = c->expiry_time,
+        .done = on_expired,
+        .ctx = c,
+    };
+    /* It takes the clocks of a majority, and all members drop at the same entry. */
+    if (c->group || (n && follows_cluster(c))) {
+        if (n && !c->common.quiet)
+            tsm_compact_say(c, "expired shards are left to the leader of the group: %zu", n);
+        return TSM_OK;
+    }
+    int rc = sweep_first(c, shards, &n, err);
+    if (rc != TSM_OK || !c->beside_daemon)
+        return rc != TSM_OK ? rc : tsm_retention_run(&r, shards, n, err);
+    for (size_t i = 0; i < n; i++) {
+        struct tsm_err cause = {0};
+        int code = tsm_server_drop_shard(&c->common, c->stop, shards[i].shard, &cause);
+        on_expired(c, &shards[i], code, &cause);
+    }
+    return TSM_OK;
 }
