@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/downsampling.bats: ALTER RETENTION POLICY … DOWNSAMPLE, and the queries that follow it.
 # downsampling_model.bats compares drawn queries with their answers on raw points.
-# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own pids
+# shellcheck disable=SC2016,SC2030,SC2031,SC2154 # each test has its own pids
 bats_require_minimum_version 1.5.0
 
 load hours

@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/rollups.bats: the results of continuous queries follow their raw points, and these
 # expire only after a sweep. Each test is about one rule; downsampling_model.bats mixes them.
-# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own pids
+# shellcheck disable=SC2016,SC2030,SC2031,SC2154 # each test has its own pids
 bats_require_minimum_version 1.5.0
 
 load hours
