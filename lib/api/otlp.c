@@ -10,7 +10,7 @@
 #include "base/map.h"
 #include "base/num.h"
 #include "base/time.h"
-#include "api/decoded.h"
+#include "api/point_maker.h"
 #include "api/otlp_tags.h"
 #include "base/banned.h"
 
@@ -55,7 +55,7 @@ enum {
 };
 enum { DELTA = 1, CUMULATIVE = 2 };
 enum { NO_RECORDED_VALUE = 1 };  /* a flag */
-enum { NAMES_MOST = 256 << 20 }; /* bytes; see api/decoded.h */
+enum { NAMES_MOST = 256 << 20 }; /* bytes; see api/point_maker.h */
 enum { BOUNDS_MOST = 10000, WORD = 8 };
 
 #define START TSM_STR("start_time_unix_nano")
@@ -70,7 +70,7 @@ struct point {
 
 struct walk {
     struct tsm_otlp_reading r;
-    struct tsm_decoded d;
+    struct tsm_maker d;
     struct tsm_otlp_dropped *dropped;
     struct tsm_otlp_tags own, resource, library, scope, all;
     struct tsm_map deltas; /* from key and time to a point */
@@ -112,7 +112,7 @@ static struct tsm_str item(const struct tsm_buf *list, size_t i)
 static void reject(struct walk *w, const char *cause)
 {
     if (w->dropped->invalid++ == 0)
-        tsm_decoded_blame(&w->dropped->cause, w->name, cause);
+        tsm_maker_blame(&w->dropped->cause, w->name, cause);
 }
 
 /* For tags that were joined, and became no key. */
@@ -230,13 +230,13 @@ static void name_bounds(struct walk *w)
 
 static void put_integer(struct walk *w, struct tsm_str name, uint64_t bits)
 {
-    tsm_decoded_field(&w->d, (struct tsm_field){name, TSM_INTEGER, {.i = (int64_t)bits}});
+    tsm_maker_field(&w->d, (struct tsm_field){name, TSM_INTEGER, {.i = (int64_t)bits}});
 }
 
 static void put_float(struct walk *w, struct tsm_str name, double value)
 {
     if (isfinite(value))
-        tsm_decoded_field(&w->d, (struct tsm_field){name, TSM_FLOAT, {.f = value}});
+        tsm_maker_field(&w->d, (struct tsm_field){name, TSM_FLOAT, {.f = value}});
     else
         w->dropped->not_finite++;
 }
@@ -297,7 +297,7 @@ static void put_delta(struct walk *w, int64_t time)
     uint32_t at = tsm_map_get(&w->deltas, id, hash);
     if (at == TSM_MAP_NONE) {
         tsm_map_put(&w->deltas, id, hash, (uint32_t)out->n);
-        tsm_decoded_point(&w->d, time);
+        tsm_maker_point(&w->d, time);
         return;
     }
     struct tsm_field *earlier = &out->fields[out->points[at].first_field];
@@ -329,8 +329,8 @@ static void take_point(struct walk *w, struct tsm_str message)
     const char *fault = find_fault(w, &p);
     if (!fault && w->values.len)
         name_bounds(w);
-    if (!fault && tsm_decoded_series(&w->d, &series, w->all.length,
-                                     w->values.len ? w->longest : START, &why) != TSM_OK)
+    if (!fault && tsm_maker_series(&w->d, &series, w->all.length,
+                                   w->values.len ? w->longest : START, &why) != TSM_OK)
         fault = why.msg;
     if (fault) {
         reject(w, fault);
@@ -342,7 +342,7 @@ static void take_point(struct walk *w, struct tsm_str message)
     if (w->delta)
         put_delta(w, (int64_t)word(p.time));
     else
-        tsm_decoded_point(&w->d, (int64_t)word(p.time));
+        tsm_maker_point(&w->d, (int64_t)word(p.time));
 }
 
 static void take_data(struct walk *w, struct tsm_str data)
@@ -459,5 +459,5 @@ int tsm_otlp_metrics(struct tsm_str message, struct tsm_points *out,
     release(&w);
     int rc = known && !w.r.ended ? TSM_OK
                                  : tsm_err_set(err, TSM_EPARSE, "malformed request for metrics");
-    return tsm_decoded_end(&w.d, rc, err);
+    return tsm_maker_end(&w.d, rc, err);
 }

@@ -21,7 +21,7 @@ struct tsm_otlp_dropped {
 
 /* Appends the points, which borrow nothing from the message. A data point that cannot be stored
  * costs only itself. Deltas of the same series and time are added up. TSM_EPARSE: it is no such
- * message. Also fails as tsm_decoded_end(). */
+ * message. Also fails as tsm_maker_end(). */
 int tsm_otlp_metrics(struct tsm_str message, struct tsm_points *out,
                      struct tsm_otlp_dropped *dropped, struct tsm_err *err);
 

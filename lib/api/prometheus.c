@@ -11,7 +11,7 @@
 #include "base/bytes.h"
 #include "base/protobuf.h"
 #include "base/time.h"
-#include "api/decoded.h"
+#include "api/point_maker.h"
 #include "influxql/ast.h"
 #include "base/banned.h"
 
@@ -41,7 +41,7 @@ enum { /* field numbers */
        RESULT_SERIES = 1,
 };
 
-enum { NAMES_MOST = 1 << 30 }; /* bytes; see api/decoded.h */
+enum { NAMES_MOST = 1 << 30 }; /* bytes; see api/point_maker.h */
 
 enum match { MATCH_EQUAL, MATCH_NOT_EQUAL, MATCH_REGEX, MATCH_NOT_REGEX, MATCHES };
 
@@ -123,7 +123,7 @@ enum tsm_prometheus_version tsm_prometheus_version_of(struct tsm_str content_typ
 
 struct writing {
     bool second; /* version 2.0 */
-    struct tsm_decoded d;
+    struct tsm_maker d;
     struct tsm_prometheus_dropped *dropped;
     struct tsm_str *symbols;
     size_t nsymbols, capsymbols;
@@ -137,7 +137,7 @@ struct writing {
 static void drop(struct writing *w, uint64_t samples, const char *cause)
 {
     if (w->dropped->invalid == 0)
-        tsm_decoded_blame(&w->dropped->cause, w->series.measurement, cause);
+        tsm_maker_blame(&w->dropped->cause, w->series.measurement, cause);
     w->dropped->invalid += samples;
 }
 
@@ -279,8 +279,8 @@ static void add_sample(struct writing *w, const struct tsm_pb_field *f)
                t > TSM_TIME_MAX) {
         drop(w, 1, "time outside range");
     } else {
-        tsm_decoded_field(&w->d, (struct tsm_field){FIELD, TSM_FLOAT, {.f = s.value.f}});
-        tsm_decoded_point(&w->d, t);
+        tsm_maker_field(&w->d, (struct tsm_field){FIELD, TSM_FLOAT, {.f = s.value.f}});
+        tsm_maker_point(&w->d, t);
     }
 }
 
@@ -291,8 +291,7 @@ static void take_series(struct writing *w, struct tsm_str series)
     struct tsm_err why;
     uint64_t samples = 0;
     const char *fault = look_at_series(w, &r, &samples) ? NULL : "malformed series";
-    if (!fault && samples &&
-        tsm_decoded_series(&w->d, &w->series, w->length, FIELD, &why) != TSM_OK)
+    if (!fault && samples && tsm_maker_series(&w->d, &w->series, w->length, FIELD, &why) != TSM_OK)
         fault = why.msg;
     if (fault)
         drop(w, samples ? samples : 1, fault);
@@ -345,7 +344,7 @@ int tsm_prometheus_write(enum tsm_prometheus_version version, struct tsm_str mes
             take_series(&w, f.bytes);
     tsm_free(w.symbols);
     tsm_free(w.series.tags);
-    return tsm_decoded_end(&w.d, rc, err);
+    return tsm_maker_end(&w.d, rc, err);
 }
 
 /* ---- reading: the question ------------------------------------------------------------------- */

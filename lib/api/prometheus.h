@@ -40,7 +40,7 @@ int tsm_prometheus_unpack(const uint8_t *p, size_t n, size_t limit, struct tsm_b
 
 /* Appends the samples of a write; a series that is wrong costs only itself. Keys are in out's
  * arena, so that nothing borrows from the message. TSM_EUSAGE: it is of the other version.
- * TSM_EPARSE. Also fails as tsm_decoded_end(). */
+ * TSM_EPARSE. Also fails as tsm_maker_end(). */
 int tsm_prometheus_write(enum tsm_prometheus_version version, struct tsm_str message,
                          struct tsm_points *out, struct tsm_prometheus_dropped *dropped,
                          struct tsm_err *err);

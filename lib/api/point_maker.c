@@ -1,5 +1,5 @@
-/* api/decoded.c: checks the keys of points that came without lines. */
-#include "api/decoded.h"
+/* api/point_maker.c: checks the keys of points that came without lines. */
+#include "api/point_maker.h"
 
 #include <inttypes.h>
 
@@ -11,7 +11,7 @@
 
 enum { NAME_SHOWN = 100 }; /* bytes of a metric's name in a message */
 
-static int make_key(struct tsm_decoded *d, const struct tsm_series *s, size_t length,
+static int make_key(struct tsm_maker *d, const struct tsm_series *s, size_t length,
                     struct tsm_str name, struct tsm_err *err)
 {
     const struct tsm_field field = {.name = name, .type = TSM_FLOAT};
@@ -37,8 +37,8 @@ static int make_key(struct tsm_decoded *d, const struct tsm_series *s, size_t le
     return tsm_line_key(p.raw_key, &d->sorted, err);
 }
 
-int tsm_decoded_series(struct tsm_decoded *d, const struct tsm_series *s, size_t length,
-                       struct tsm_str field, struct tsm_err *err)
+int tsm_maker_series(struct tsm_maker *d, const struct tsm_series *s, size_t length,
+                     struct tsm_str field, struct tsm_err *err)
 {
     tsm_buf_reset(&d->made);
     int rc = make_key(d, s, length, field, err);
@@ -51,7 +51,7 @@ int tsm_decoded_series(struct tsm_decoded *d, const struct tsm_series *s, size_t
     return rc;
 }
 
-int tsm_decoded_end(struct tsm_decoded *d, int rc, struct tsm_err *err)
+int tsm_maker_end(struct tsm_maker *d, int rc, struct tsm_err *err)
 {
     tsm_buf_release(&d->made);
     tsm_buf_release(&d->sorted);
@@ -63,7 +63,7 @@ int tsm_decoded_end(struct tsm_decoded *d, int rc, struct tsm_err *err)
     return held != TSM_OK ? held : rc;
 }
 
-void tsm_decoded_blame(struct tsm_err *err, struct tsm_str metric, const char *cause)
+void tsm_maker_blame(struct tsm_err *err, struct tsm_str metric, const char *cause)
 {
     struct tsm_buf shown = {0};
     tsm_utf8_quote(&shown, tsm_str(metric.p, metric.n < NAME_SHOWN ? metric.n : NAME_SHOWN));

@@ -1,18 +1,18 @@
 /*
- * api/decoded.h: makes points of messages that have no lines, as those of Prometheus and
- * OpenTelemetry. For each series: tsm_decoded_series(). For each of its points: tsm_decoded_field()
- * for each field, then tsm_decoded_point().
+ * api/point_maker.h: makes points of messages that have no lines, as those of Prometheus and
+ * OpenTelemetry. For each series: tsm_maker_series(). For each of its points: tsm_maker_field()
+ * for each field, then tsm_maker_point().
  *
  * Such a message names a text once and uses it for many points. So there is a limit on the bytes of
  * all their keys and field names, which a proxy writes out as lines.
  */
-#ifndef TSM_NET_API_DECODED_H
-#define TSM_NET_API_DECODED_H
+#ifndef TSM_API_POINT_MAKER_H
+#define TSM_API_POINT_MAKER_H
 
 #include "base/alloc.h"
 #include "format/line.h"
 
-struct tsm_decoded {
+struct tsm_maker {
     struct tsm_points *out;
     uint64_t bytes, most;
     struct tsm_str key; /* of the series at hand, in out's arena */
@@ -24,11 +24,11 @@ struct tsm_decoded {
 
 /* Begins a series. length: of all its tags, each with two delimiters; if that is above TSM_KEY_MAX,
  * they are not looked at. field: the longest name. TSM_EPARSE: no line has such a key. */
-int tsm_decoded_series(struct tsm_decoded *d, const struct tsm_series *s, size_t length,
-                       struct tsm_str field, struct tsm_err *err);
+int tsm_maker_series(struct tsm_maker *d, const struct tsm_series *s, size_t length,
+                     struct tsm_str field, struct tsm_err *err);
 
 /* The name must outlive the points, and needs no escapes. */
-static inline void tsm_decoded_field(struct tsm_decoded *d, struct tsm_field f)
+static inline void tsm_maker_field(struct tsm_maker *d, struct tsm_field f)
 {
     struct tsm_points *out = d->out;
     TSM_GROW(out->fields, out->nfields + d->nfields + 1, out->capfields);
@@ -36,7 +36,7 @@ static inline void tsm_decoded_field(struct tsm_decoded *d, struct tsm_field f)
     d->bytes += f.name.n;
 }
 
-static inline void tsm_decoded_point(struct tsm_decoded *d, int64_t time)
+static inline void tsm_maker_point(struct tsm_maker *d, int64_t time)
 {
     struct tsm_points *out = d->out;
     TSM_GROW(out->points, out->n + 1, out->cap);
@@ -56,9 +56,9 @@ static inline void tsm_decoded_point(struct tsm_decoded *d, int64_t time)
 
 /* Releases d. Returns rc, unless this thread's account has failed, or d was over its limit:
  * TSM_ELIMIT. */
-int tsm_decoded_end(struct tsm_decoded *d, int rc, struct tsm_err *err);
+int tsm_maker_end(struct tsm_maker *d, int rc, struct tsm_err *err);
 
 /* Sets a message about a metric. */
-void tsm_decoded_blame(struct tsm_err *err, struct tsm_str metric, const char *cause);
+void tsm_maker_blame(struct tsm_err *err, struct tsm_str metric, const char *cause);
 
 #endif
