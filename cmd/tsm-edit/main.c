@@ -32,7 +32,7 @@ static const struct tsm_option options[] = {
     TSM_OPT_CA_FILE(&common),
     TSM_OPT_INSECURE(&common),
     TSM_OPT_TIMEOUT(&common),
-    {0, "where", TSM_OPT_STRING, "CONDITION",
+    {0, "where", TSM_OPT_SEVERAL, "CONDITION",
      "except undo: only points with these tags, fields and times", NULL, NULL, &request.where},
     {0, "by", TSM_OPT_STRING, "INTERVAL", "shift-time: how far, e.g. -1h", NULL, NULL, &request.by},
     {'n', "dry-run", TSM_OPT_FLAG, NULL, "print counts and sample lines, and change nothing", NULL,

@@ -289,11 +289,12 @@ static int check_cuts(struct tsm_editor *e, const struct tsm_continuous_item *q,
         if (rc != TSM_OK)
             return rc;
         if (found)
-            return tsm_err_set(err, TSM_ECONFLICT,
-                               "--where cuts an interval of retention policy %s that cannot be "
-                               "computed again: write time %s '%.*s' or time %s '%.*s'",
-                               p->name.p, last ? "<" : ">=", (int)tsm_format_rfc3339(start, from),
-                               start, last ? "<" : ">=", (int)tsm_format_rfc3339(end, to), end);
+            return tsm_err_set(
+                err, TSM_ECONFLICT,
+                "--where cuts an interval of retention policy %s that cannot be "
+                "computed again: take all or none of time >= '%.*s' AND time < '%.*s'",
+                p->name.p, (int)tsm_format_rfc3339(start, from), start,
+                (int)tsm_format_rfc3339(end, to), end);
     }
     return TSM_OK;
 }
@@ -323,8 +324,8 @@ static int check_summaries(struct tsm_editor *e, const struct tsm_edit_policy *p
                        p->followed == INT64_MAX
                            ? "these series have no raw points left, so delete the summaries "
                              "and write the points again"
-                           : "limit this edit to the raw points, with --where \"time >= '",
-                       p->followed == INT64_MAX ? "" : time, p->followed == INT64_MAX ? "" : "'\"");
+                           : "limit this edit to the raw points: --where needs time >= '",
+                       p->followed == INT64_MAX ? "" : time, p->followed == INT64_MAX ? "" : "'");
 }
 
 static int plan_policy(struct tsm_editor *e, struct tsm_edit_policy *p, struct tsm_err *err)

@@ -210,13 +210,12 @@ int tsm_summary_delete_check(const struct tsm_summary_delete *s, struct tsm_quer
         if (rc != TSM_OK)
             return rc;
         if (found)
-            return tsm_err_set(
-                err, TSM_EQUERY,
-                "the range cuts a downsampled interval of %.*s, so nothing was "
-                "deleted: write time %s '%.*s' or time %s '%.*s'",
-                (int)d->source->name.n, d->source->name.p,
-                last ? "<" : ">=", (int)tsm_format_rfc3339(start, floor_of(d, t)), start,
-                last ? "<" : ">=", (int)tsm_format_rfc3339(end, last_of(d, t) + 1), end);
+            return tsm_err_set(err, TSM_EQUERY,
+                               "the range cuts a downsampled interval of %.*s, so nothing was "
+                               "deleted: take all or none of time >= '%.*s' AND time < '%.*s'",
+                               (int)d->source->name.n, d->source->name.p,
+                               (int)tsm_format_rfc3339(start, floor_of(d, t)), start,
+                               (int)tsm_format_rfc3339(end, last_of(d, t) + 1), end);
     }
     return TSM_OK;
 }

@@ -279,3 +279,13 @@ own_queries() {
     wait_until has "$SUMS" '1=3 2=8 30=3 31=1 32=8'
     q 'SHOW RETENTION POLICIES' | grep '^autogen,24h'
 }
+
+@test "no message leads to a delete of more than was meant" {
+    sample
+    fails "time >= '2024-01-01T01:00:00Z' AND time < '2024-01-01T02:00:00Z'" \
+        q "DELETE FROM m WHERE time = $(t 1:10)"
+    fails '' tsm-edit --where 'v > 5' --where "time >= $(t 31)" --skip-expired delete-values m v
+    tsm-cluster -q backup backup
+    run -0 tsm-cluster restore backup restored
+    [[ $output == *'DURATION INF'* && $output != *DELETE* ]]
+}

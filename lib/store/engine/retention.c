@@ -122,21 +122,26 @@ void tsm_expired_shards_release(struct tsm_expired_shards *l)
     *l = (struct tsm_expired_shards){0};
 }
 
-static void add_hold(struct tsm_buf *out, struct tsm_str database, const struct tsm_rp *rp,
-                     int64_t until)
+/* A DELETE waits for no sweep, and takes summaries along. So it is no advice beside queries. */
+static void add_hold(struct tsm_buf *out, const struct tsm_database *database,
+                     const struct tsm_rp *rp, int64_t until)
 {
     char time[TSM_TIME_TEXT_MAX], duration[TSM_NUM_MAX];
     struct tsm_buf db = {0}, name = {0};
-    tsm_quote_ident(&db, database);
+    tsm_quote_ident(&db, database->name);
     tsm_quote_ident(&name, rp->name);
     const char *on = tsm_buf_cstr(&db), *policy = tsm_buf_cstr(&name);
     tsm_buf_printf(out,
                    "the restored points of %s.%s do not expire before %.*s. To keep them for good: "
-                   "ALTER RETENTION POLICY %s ON %s DURATION INF. To drop the old ones now, in "
-                   "database %s: DELETE FROM %s./.*/ WHERE time < now() - %.*s",
+                   "ALTER RETENTION POLICY %s ON %s DURATION INF",
                    on, policy, (int)tsm_format_rfc3339_seconds(time, until / TSM_SEC), time, policy,
-                   on, on, policy, (int)tsm_format_duration_influxql(duration, rp->duration),
-                   duration);
+                   on);
+    if (!database->ncontinuous)
+        tsm_buf_printf(out,
+                       ". To drop the old ones now, in database %s: DELETE FROM %s./.*/ WHERE time "
+                       "< now() - %.*s",
+                       on, policy, (int)tsm_format_duration_influxql(duration, rp->duration),
+                       duration);
     tsm_buf_release(&db);
     tsm_buf_release(&name);
 }
@@ -155,7 +160,7 @@ void tsm_retention_tell_held(const struct tsm_fs *fs, const char *dir,
             int64_t until = tsm_rp_held_until(&db->rps[k], INT64_MIN);
             if (until < tsm_now())
                 continue;
-            add_hold(&text, db->name, &db->rps[k], until);
+            add_hold(&text, db, &db->rps[k], until);
             say(ctx, tsm_buf_cstr(&text));
             tsm_buf_reset(&text);
         }
