@@ -312,9 +312,9 @@ static void take_stored(struct slice *s, const struct tsm_point *p, const struct
 /* The last digits of influxd's sums deserve no warning, nor does the lack of an expired reading. */
 static void note_kept(struct slice *s, int64_t time, uint64_t stored, uint64_t computed)
 {
-    enum { DIGITS = 1 << 12 };
+    const uint64_t digits = 1 << 12;
     struct tsm_sweep_findings *w = s->found;
-    if (s->q->looks_back || stored - computed + DIGITS < 2 * DIGITS)
+    if (s->q->looks_back || stored - computed + digits < 2 * digits)
         return;
     w->kept_from = w->kept && w->kept_from < time ? w->kept_from : time;
     w->kept_to = w->kept && w->kept_to > time ? w->kept_to : time;

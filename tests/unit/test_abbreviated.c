@@ -3,12 +3,18 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <stdlib.h>
 #include <cmocka.h>
 
 #include "base/abbreviated.h"
 
 enum { MOST = 700, LONGEST = 12 };
+
+static size_t draw(size_t below)
+{
+    static uint64_t state = 1;
+    state = state * 6364136223846793005U + 1442695040888963407U;
+    return (size_t)(state >> 33) % below;
+}
 
 static int compare(const void *x, const void *y, const void *ctx)
 {
@@ -25,8 +31,8 @@ static void sort_texts(size_t n, size_t common)
     bool seen[MOST] = {0};
     for (size_t i = 0; i < n; i++) {
         for (size_t k = 0; k < LONGEST; k++)
-            bytes[i][k] = "\0a\xff"[k < common ? 1 : rand() % 3];
-        texts[i] = tsm_str(bytes[i], common + (size_t)rand() % (LONGEST + 1 - common));
+            bytes[i][k] = "\0a\xff"[k < common ? 1 : draw(3)];
+        texts[i] = tsm_str(bytes[i], common + draw(LONGEST + 1 - common));
         all[i] = (struct tsm_abbreviated){tsm_abbreviate(texts[i]), .item = &texts[i]};
     }
     tsm_abbreviated_sort(all, n, compare, NULL);
@@ -42,7 +48,6 @@ static void texts_ascend(void **state)
 {
     static const size_t sizes[] = {0, 1, 2, 32, 33, MOST};
     (void)state;
-    srand(1);
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++)
         for (size_t common = 0; common <= LONGEST; common++)
             sort_texts(sizes[i], common);

@@ -518,7 +518,7 @@ static bool churns(struct tsm_churn *c, int from, int to, int minute)
         tsm_buf_printf(&fields, "%cf%d=1", f ? ',' : ' ', f);
     for (int i = from; i < to; i++)
         tsm_buf_printf(&text, "m,pod=%d,a=1%s %lld\n", i, tsm_buf_cstr(&fields),
-                       time_at(0) + minute * 60 * TSM_SEC);
+                       time_at(0) + minute * TSM_MINUTE);
     put_text(&text);
     tsm_buf_release(&fields);
     return tsm_churn_found(c, engine);

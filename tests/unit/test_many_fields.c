@@ -272,6 +272,7 @@ static void compare_crowd(struct tsm_buf *all)
 {
     static const char *const queries[] = {
         "SELECT mean(u), sum(f), count(g0), first(g1) FROM c GROUP BY time(1h), host fill(none)",
+        /* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): the range is a macro */
         "SELECT mean(u), min(f) FROM c WHERE " CROWD_RANGE " GROUP BY time(7m), host",
         "SELECT max(u), mean(g1) FROM c WHERE " CROWD_RANGE " GROUP BY time(2m), z, a",
         "SELECT max(u) FROM c WHERE time < '2020-01-01T00:30:00Z' GROUP BY time(3m) LIMIT 5",
@@ -369,7 +370,7 @@ static void a_condition_copies_only_its_field_of_other_series(void **state)
         tsm_buf_release(&text);
         bytes[pruned] = most_bytes;
     }
-    assert_in_range(bytes[1], 1, bytes[0] - CROWD * CROWD_FIELDS * 50);
+    assert_in_range(bytes[1], 1, bytes[0] - (size_t)CROWD * CROWD_FIELDS * 50);
 }
 
 /* As columns, these rows have 72 MB. */

@@ -68,8 +68,8 @@ PREFETCH void prefetch_series(const struct tsm_memtable *m, struct tsm_mem_serie
         prefetch_columns(m, series[i]);
     if (i - PREFETCH_STEP < n && series[i - PREFETCH_STEP])
         prefetch_tails(m, series[i - PREFETCH_STEP]);
-    const struct tsm_mem_series *s = i - 2 * PREFETCH_STEP < n ? series[i - 2 * PREFETCH_STEP]
-                                                               : NULL;
+    const size_t last = i - PREFETCH_STEP - PREFETCH_STEP;
+    const struct tsm_mem_series *s = last < n ? series[last] : NULL;
     for (uint32_t k = 0; s && !s->raw.note && k < s->slice.ncolumns && k < PREFETCH_COLUMNS; k++)
         tsm_column_prefetch_slot(&s->slice.columns[k]);
 }

@@ -55,7 +55,7 @@ uint32_t tsm_series_number(struct tsm_series_table *t, struct tsm_str name,
         s->name = at && tsm_str_eq(s[-1].name, name) ? s[-1].name : tsm_arena_str(&t->keys, name);
         s->values = copy;
         s->outer = at;
-        if (t->outer && memchr(t->outer, false, t->ndims)) /* else each series is an answer */
+        if (t->outer && memchr(t->outer, 0, t->ndims)) /* else each series is an answer */
             s->outer = number_of(&t->keys, &t->outers,
                                  make_key(&key, name, values, t->ndims, t->outer), t->nouters);
         t->nouters += s->outer == t->nouters;
