@@ -60,15 +60,13 @@ static bool read_credentials(struct tsm_request *r, struct credentials *c)
         return false;
     struct tsm_str scheme = tsm_str(h.p, (size_t)(space - h.p)),
                    rest = tsm_str(space + 1, h.n - scheme.n - 1);
-    if (!memchr(rest.p, ' ', rest.n)) {
-        bool bearer = tsm_str_eq(scheme, TSM_STR("Bearer"));
-        if ((bearer || tsm_str_eq(scheme, TSM_STR("Token"))) && split_password(rest, c))
-            return true; /* a JWT has no colon */
-        c->bearer = bearer;
-        c->token = rest;
-        if (bearer)
-            return true;
-    }
+    bool bearer = tsm_str_eq(scheme, TSM_STR("Bearer"));
+    if ((bearer || tsm_str_eq(scheme, TSM_STR("Token"))) && split_password(rest, c))
+        return true; /* a JWT has no colon */
+    c->bearer = bearer && !memchr(rest.p, ' ', rest.n);
+    c->token = rest;
+    if (c->bearer)
+        return true;
     return scheme.n == 5 && strncasecmp(scheme.p, "Basic", 5) == 0 &&
            tsm_base64_decode(rest, &r->arena, &decoded) && split_password(decoded, c);
 }
