@@ -73,7 +73,9 @@ struct walk {
     struct tsm_maker d;
     struct tsm_otlp_dropped *dropped;
     struct tsm_otlp_tags own, resource, library, scope, all;
-    struct tsm_map deltas; /* from key and time to a point */
+    /* To twice the number of a point, plus 1 for a delta: */
+    struct tsm_map firsts; /* from a key, for its first point */
+    struct tsm_map others; /* from key and time */
     /* The metric at hand: */
     struct tsm_str name;
     uint32_t kind;
@@ -266,7 +268,7 @@ static void put_fields(struct walk *w, const struct point *p)
         put_integer(w, START, word(p->start));
 }
 
-/* ---- deltas ---------------------------------------------------------------------------------- */
+/* ---- points of the same series and time ------------------------------------------------------ */
 
 /* Makes *f the field of both deltas. False: there is none. */
 static bool add_field(struct tsm_field *f, const struct tsm_field *earlier)
@@ -286,29 +288,56 @@ static bool add_field(struct tsm_field *f, const struct tsm_field *earlier)
     return f->type == TSM_INTEGER || isfinite(f->value.f);
 }
 
-/* A second point of the same series and time would replace the first, and its amount be lost. */
-static void put_delta(struct walk *w, int64_t time)
+static bool same_field(const struct tsm_field *a, const struct tsm_field *b)
+{
+    return a->type == b->type && tsm_str_eq(a->name, b->name) &&
+           (a->type == TSM_INTEGER ? a->value.i == b->value.i : a->value.f == b->value.f);
+}
+
+/* Returns the entry of the point that has this time in the series at hand. TSM_MAP_NONE: the next
+ * point is entered for it. Most series have one point, which costs no copy and no hash. */
+static uint32_t claim(struct walk *w, int64_t time)
+{
+    struct tsm_map *map = &w->firsts;
+    struct tsm_str id = w->d.key;
+    uint64_t hash = w->d.hash;
+    uint32_t entry = tsm_map_get(map, id, hash);
+    if (entry != TSM_MAP_NONE && w->d.out->points[entry / 2].time != time) {
+        char *bytes = tsm_arena_bytes(&w->r.texts, id.n + sizeof time);
+        memcpy(mempcpy(bytes, id.p, id.n), &time, sizeof time);
+        map = &w->others;
+        id = tsm_str(bytes, id.n + sizeof time);
+        hash = tsm_hash(id);
+        entry = tsm_map_get(map, id, hash);
+    }
+    if (entry == TSM_MAP_NONE)
+        tsm_map_put(map, id, hash, (uint32_t)w->d.out->n * 2 + w->delta);
+    return entry;
+}
+
+/* A second point of the same series and time would replace the first. Different attributes may
+ * give the same tags, as 200 and "200" do. */
+static void put_point(struct walk *w, int64_t time)
 {
     struct tsm_points *out = w->d.out;
-    char *bytes = tsm_arena_bytes(&w->r.texts, w->d.key.n + sizeof time);
-    memcpy(mempcpy(bytes, w->d.key.p, w->d.key.n), &time, sizeof time);
-    struct tsm_str id = tsm_str(bytes, w->d.key.n + sizeof time);
-    uint64_t hash = tsm_hash(id);
-    uint32_t at = tsm_map_get(&w->deltas, id, hash);
-    if (at == TSM_MAP_NONE) {
-        tsm_map_put(&w->deltas, id, hash, (uint32_t)out->n);
+    uint32_t entry = claim(w, time);
+    if (entry == TSM_MAP_NONE) {
         tsm_maker_point(&w->d, time);
         return;
     }
-    struct tsm_field *earlier = &out->fields[out->points[at].first_field];
+    struct tsm_field *earlier = &out->fields[out->points[entry / 2].first_field];
     struct tsm_field *fields = &out->fields[out->nfields];
-    bool added = w->d.nfields == out->points[at].nfields;
-    for (size_t i = 0; added && i < w->d.nfields; i++)
-        added = add_field(&fields[i], &earlier[i]);
-    if (added)
+    bool joined = entry % 2 == w->delta && w->d.nfields == out->points[entry / 2].nfields;
+    for (size_t i = 0; joined && i < w->d.nfields; i++)
+        joined = w->delta ? add_field(&fields[i], &earlier[i])
+                          : same_field(&fields[i], &earlier[i]);
+    if (joined)
         memcpy(earlier, fields, w->d.nfields * sizeof *fields);
-    else
+    else if (w->delta && entry % 2)
         reject(w, "two deltas of the same series and time cannot be added up");
+    else
+        reject(w, "another point has the same tags and time: empty attributes are dropped, and "
+                  "the others become text");
     w->d.nfields = 0;
 }
 
@@ -339,10 +368,7 @@ static void take_point(struct walk *w, struct tsm_str message)
     }
     w->dropped->exemplars += p.exemplars;
     put_fields(w, &p);
-    if (w->delta)
-        put_delta(w, (int64_t)word(p.time));
-    else
-        tsm_maker_point(&w->d, (int64_t)word(p.time));
+    put_point(w, (int64_t)word(p.time));
 }
 
 static void take_data(struct walk *w, struct tsm_str data)
@@ -437,7 +463,8 @@ static void release(struct walk *w)
     tsm_free(w->library.list);
     tsm_free(w->scope.list);
     tsm_free(w->all.list);
-    tsm_map_release(&w->deltas);
+    tsm_map_release(&w->firsts);
+    tsm_map_release(&w->others);
     tsm_buf_release(&w->bounds);
     tsm_buf_release(&w->values);
     tsm_buf_release(&w->named);

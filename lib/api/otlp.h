@@ -20,8 +20,9 @@ struct tsm_otlp_dropped {
 };
 
 /* Appends the points, which borrow nothing from the message. A data point that cannot be stored
- * costs only itself. Deltas of the same series and time are added up. TSM_EPARSE: it is no such
- * message. Also fails as tsm_maker_end(). */
+ * costs only itself. No two have the same series and time: deltas are added up, equal points are
+ * one, and any other is invalid. TSM_EPARSE: it is no such message. Also fails as
+ * tsm_maker_end(). */
 int tsm_otlp_metrics(struct tsm_str message, struct tsm_points *out,
                      struct tsm_otlp_dropped *dropped, struct tsm_err *err);
 
