@@ -10,7 +10,6 @@
 #include "base/map.h"
 #include "base/num.h"
 #include "base/time.h"
-#include "api/point_maker.h"
 #include "api/otlp_tags.h"
 #include "base/banned.h"
 
@@ -113,8 +112,7 @@ static struct tsm_str item(const struct tsm_buf *list, size_t i)
 
 static void reject(struct walk *w, const char *cause)
 {
-    if (w->dropped->invalid++ == 0)
-        tsm_maker_blame(&w->dropped->cause, w->name, cause);
+    tsm_maker_reject(&w->d, w->name, cause, 1);
 }
 
 /* For tags that were joined, and became no key. */
@@ -346,7 +344,6 @@ static void put_point(struct walk *w, int64_t time)
 static void take_point(struct walk *w, struct tsm_str message)
 {
     struct point p = {0};
-    struct tsm_err why;
     read_point(w, message, &p);
     tsm_otlp_tags_join(&w->all, &w->scope, &w->own);
     if ((p.flags & NO_RECORDED_VALUE) || (!p.value.p && (w->kind == GAUGE || w->kind == SUM))) {
@@ -356,13 +353,12 @@ static void take_point(struct walk *w, struct tsm_str message)
     }
     const struct tsm_series series = {w->name, w->all.list, w->all.n};
     const char *fault = find_fault(w, &p);
-    if (!fault && w->values.len)
-        name_bounds(w);
-    if (!fault && tsm_maker_series(&w->d, &series, w->all.length,
-                                   w->values.len ? w->longest : START, &why) != TSM_OK)
-        fault = why.msg;
-    if (fault) {
+    if (fault)
         reject(w, fault);
+    else if (w->values.len)
+        name_bounds(w);
+    if (fault ||
+        !tsm_maker_series(&w->d, &series, w->all.length, w->values.len ? w->longest : START, 1)) {
         count_tags(w, &w->all);
         return;
     }
@@ -474,7 +470,8 @@ static void release(struct walk *w)
 int tsm_otlp_metrics(struct tsm_str message, struct tsm_points *out,
                      struct tsm_otlp_dropped *dropped, struct tsm_err *err)
 {
-    struct walk w = {.d = {.out = out, .most = NAMES_MOST}, .dropped = dropped};
+    struct walk w = {.d = {.out = out, .faults = &dropped->invalid, .most = NAMES_MOST},
+                     .dropped = dropped};
     struct tsm_pb_field f;
     bool known = message.n == 0;
     *dropped = (struct tsm_otlp_dropped){0};

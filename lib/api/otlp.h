@@ -8,13 +8,13 @@
 #ifndef TSM_NET_API_OTLP_H
 #define TSM_NET_API_OTLP_H
 
-#include "format/line.h"
+#include "api/point_maker.h"
 
 /* What a message has besides its points. Descriptions, units and metadata do not count. */
 struct tsm_otlp_dropped {
     /* Data points: */
-    uint64_t exponential, unrecorded, invalid;
-    struct tsm_err cause; /* of the first invalid one */
+    uint64_t exponential, unrecorded;
+    struct tsm_maker_faults invalid;
     /* Parts of data points that are stored without them: */
     uint64_t not_finite, exemplars;
 };

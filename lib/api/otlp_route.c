@@ -18,21 +18,15 @@ enum { RESPONSE_PARTIAL = 1, PARTIAL_REJECTED = 1, PARTIAL_MESSAGE = 2 }; /* fie
 static bool answer(struct tsm_request *r, const struct tsm_write_result *result, uint64_t stored)
 {
     const struct tsm_api_call *call = tsm_call(r);
-    const char *causes[] = {call->remark, call->withheld_cause,
-                            result->rejected ? result->first_cause : NULL};
     struct tsm_buf text = {0};
     if (result->code != TSM_OK)
         return false;
-    for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
-        tsm_buf_puts(&text, causes[i] && text.len ? "; " : "");
-        tsm_utf8_clean(&text, tsm_str_of(causes[i] ? causes[i] : ""));
-    }
+    const char *causes = tsm_write_report(r, result, stored);
+    tsm_utf8_clean(&text, tsm_str_of(causes ? causes : ""));
     tsm_request_status(r, TSM_HTTP_OK);
     r->type = PROTOBUF;
-    if (stored < call->points) {
+    if (stored < call->points)
         tsm_pb_put_varint(&r->text, PARTIAL_REJECTED, call->points - stored);
-        tsm_write_log_loss(r, call->points - stored, tsm_buf_view(&text));
-    }
     if (text.len)
         tsm_pb_put_bytes(&r->text, PARTIAL_MESSAGE, tsm_buf_view(&text));
     if (r->text.len)
@@ -45,7 +39,6 @@ static void withhold(struct tsm_request *r, const struct tsm_otlp_dropped *d)
 {
     struct tsm_api_call *call = tsm_call(r);
     const struct tsm_write_loss losses[] = {
-        {d->invalid, d->cause.msg},
         {d->exponential, "exponential histograms cannot be stored: set "
                          "OTEL_EXPORTER_OTLP_METRICS_DEFAULT_HISTOGRAM_AGGREGATION="
                          "explicit_bucket_histogram"},
@@ -53,8 +46,8 @@ static void withhold(struct tsm_request *r, const struct tsm_otlp_dropped *d)
         {d->not_finite, "fields that are NaN or infinite are left out"},
         {d->exemplars, "exemplars are left out: set OTEL_METRICS_EXEMPLAR_FILTER=always_off"},
     };
-    call->remark = tsm_write_losses(r, losses, sizeof losses / sizeof *losses);
-    call->withheld = d->invalid + d->exponential + d->unrecorded;
+    tsm_write_losses(r, &d->invalid, losses, sizeof losses / sizeof *losses);
+    call->withheld = d->invalid.points + d->exponential + d->unrecorded;
     TSM_API_COUNT(call->api, otlp_not_finite, d->not_finite);
     TSM_API_COUNT(call->api, otlp_exemplars, d->exemplars);
 }

@@ -12,8 +12,22 @@
 #include "base/alloc.h"
 #include "format/line.h"
 
+enum { TSM_MAKER_CAUSES = 16 }; /* more than any decoder has */
+
+/* The points that were rejected, by cause. */
+struct tsm_maker_faults {
+    uint64_t points;
+    size_t n;
+    struct tsm_maker_fault {
+        const char *cause;
+        const char *first; /* the message about the first such point, in the points' arena */
+        uint64_t points;
+    } list[TSM_MAKER_CAUSES];
+};
+
 struct tsm_maker {
     struct tsm_points *out;
+    struct tsm_maker_faults *faults;
     uint64_t bytes, most;
     struct tsm_str key; /* of the series at hand, in out's arena */
     uint64_t hash;
@@ -23,9 +37,10 @@ struct tsm_maker {
 };
 
 /* Begins a series. length: of all its tags, each with two delimiters; if that is above TSM_KEY_MAX,
- * they are not looked at. field: the longest name. TSM_EPARSE: no line has such a key. */
-int tsm_maker_series(struct tsm_maker *d, const struct tsm_series *s, size_t length,
-                     struct tsm_str field, struct tsm_err *err);
+ * they are not looked at. field: the longest name. False: it cannot be stored, and that many points
+ * were rejected. */
+bool tsm_maker_series(struct tsm_maker *d, const struct tsm_series *s, size_t length,
+                      struct tsm_str field, uint64_t points);
 
 /* The name must outlive the points, and needs no escapes. */
 static inline void tsm_maker_field(struct tsm_maker *d, struct tsm_field f)
@@ -58,7 +73,8 @@ static inline void tsm_maker_point(struct tsm_maker *d, int64_t time)
  * TSM_ELIMIT. */
 int tsm_maker_end(struct tsm_maker *d, int rc, struct tsm_err *err);
 
-/* Sets a message about a metric. */
-void tsm_maker_blame(struct tsm_err *err, struct tsm_str metric, const char *cause);
+/* Counts points of a metric as rejected. The cause is a constant. */
+void tsm_maker_reject(struct tsm_maker *d, struct tsm_str metric, const char *cause,
+                      uint64_t points);
 
 #endif

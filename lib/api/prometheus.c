@@ -11,7 +11,6 @@
 #include "base/bytes.h"
 #include "base/protobuf.h"
 #include "base/time.h"
-#include "api/point_maker.h"
 #include "influxql/ast.h"
 #include "base/banned.h"
 
@@ -136,9 +135,7 @@ struct writing {
 
 static void drop(struct writing *w, uint64_t samples, const char *cause)
 {
-    if (w->dropped->invalid == 0)
-        tsm_maker_blame(&w->dropped->cause, w->series.measurement, cause);
-    w->dropped->invalid += samples;
+    tsm_maker_reject(&w->d, w->series.measurement, cause, samples);
 }
 
 static inline void add_label(struct writing *w, struct tsm_str name, struct tsm_str value)
@@ -288,14 +285,12 @@ static void take_series(struct writing *w, struct tsm_str series)
 {
     struct tsm_pb_reader r = reader(series);
     struct tsm_pb_field f;
-    struct tsm_err why;
     uint64_t samples = 0;
-    const char *fault = look_at_series(w, &r, &samples) ? NULL : "malformed series";
-    if (!fault && samples && tsm_maker_series(&w->d, &w->series, w->length, FIELD, &why) != TSM_OK)
-        fault = why.msg;
-    if (fault)
-        drop(w, samples ? samples : 1, fault);
-    if (fault || !samples)
+    if (!look_at_series(w, &r, &samples)) {
+        drop(w, samples ? samples : 1, "malformed series");
+        return;
+    }
+    if (!samples || !tsm_maker_series(&w->d, &w->series, w->length, FIELD, samples))
         return;
     while (next_field(&r, &f) > 0)
         if (f.number == SERIES_SAMPLES)
@@ -333,7 +328,7 @@ int tsm_prometheus_write(enum tsm_prometheus_version version, struct tsm_str mes
                          struct tsm_err *err)
 {
     struct writing w = {.second = version == TSM_PROMETHEUS_2,
-                        .d = {.out = out, .most = NAMES_MOST},
+                        .d = {.out = out, .faults = &dropped->invalid, .most = NAMES_MOST},
                         .dropped = dropped};
     struct tsm_pb_reader r = reader(message);
     struct tsm_pb_field f;

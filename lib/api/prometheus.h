@@ -10,7 +10,7 @@
 #ifndef TSM_NET_PROMETHEUS_H
 #define TSM_NET_PROMETHEUS_H
 
-#include "format/line.h"
+#include "api/point_maker.h"
 #include "query/context/sink.h"
 
 enum tsm_prometheus_version {
@@ -26,8 +26,8 @@ enum tsm_prometheus_version tsm_prometheus_version_of(struct tsm_str content_typ
 struct tsm_prometheus_dropped {
     uint64_t not_finite; /* samples: NaN, which marks a series as stale, and infinities */
     uint64_t histograms, exemplars;
-    uint64_t invalid;     /* samples with a wrong time or series; a malformed series is one */
-    struct tsm_err cause; /* of the first of those */
+    /* Samples with a wrong time or series; a malformed series is one. */
+    struct tsm_maker_faults invalid;
 };
 
 /* All of these also fail when this thread's account does not allow the memory

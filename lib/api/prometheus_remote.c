@@ -90,6 +90,8 @@ static bool tell_written(struct tsm_request *r, const struct tsm_write_result *r
     add_count(r, "X-Prometheus-Remote-Write-Exemplars-Written", 0);
     if (call->gaps)
         add_count(r, "X-Tsm-Samples-Not-Finite", call->gaps);
+    if (result->code == TSM_OK)
+        (void)tsm_write_report(r, result, stored); /* the usual answer has it */
     return false;
 }
 
@@ -97,15 +99,10 @@ static bool tell_written(struct tsm_request *r, const struct tsm_write_result *r
 static void withhold(struct tsm_request *r, const struct tsm_prometheus_dropped *d)
 {
     struct tsm_api_call *call = tsm_call(r);
-    const struct tsm_write_loss losses[] = {
-        {d->invalid, d->cause.msg},
-        {d->histograms, "native histograms cannot be stored"},
-    };
-    call->withheld_cause = tsm_write_losses(r, losses, sizeof losses / sizeof *losses);
-    call->withheld = d->invalid + d->histograms;
+    const struct tsm_write_loss loss = {d->histograms, "native histograms cannot be stored"};
+    tsm_write_losses(r, &d->invalid, &loss, 1);
+    call->withheld = d->invalid.points + d->histograms;
     call->gaps = d->not_finite;
-    if (call->withheld)
-        tsm_write_log_loss(r, call->withheld, tsm_str_of(call->withheld_cause));
     TSM_API_COUNT(call->api, prometheus_not_finite, d->not_finite);
     TSM_API_COUNT(call->api, prometheus_exemplars, d->exemplars);
 }

@@ -20,6 +20,7 @@
 #include "api/bucket.h"
 #include "api/freshness.h"
 #include "api/key_cache.h"
+#include "api/point_maker.h"
 #include "api/request_tracker.h"
 #include "api/routes.h"
 #include "api/spares.h"
@@ -139,17 +140,30 @@ static void join_rejects(struct write *w)
     }
 }
 
-const char *tsm_write_losses(struct tsm_request *r, const struct tsm_write_loss *list, size_t n)
+/* more: what the others are, if the cause is only about the first of n; or NULL. n 0: no count. */
+static void remark(struct tsm_request *r, const char *cause, uint64_t n, const char *more)
 {
-    const char *text = NULL;
-    for (size_t i = 0; i < n; i++)
-        if (list[i].n)
-            text = tsm_arena_printf(&r->arena, "%s%s%s (%" PRIu64 ")", text ? text : "",
-                                    text ? "; " : "", list[i].cause, list[i].n);
-    return text;
+    const char *before = tsm_call(r)->remark, *count = "";
+    if (more && n > 1)
+        count = tsm_arena_printf(&r->arena, " (1, and %" PRIu64 " %s)", n - 1, more);
+    else if (n)
+        count = tsm_arena_printf(&r->arena, " (%" PRIu64 ")", n);
+    tsm_call(r)->remark = tsm_arena_printf(&r->arena, "%s%s%s%s", before ? before : "",
+                                           before ? "; " : "", cause, count);
 }
 
-void tsm_write_log_loss(struct tsm_request *r, uint64_t points, struct tsm_str cause)
+void tsm_write_losses(struct tsm_request *r, const struct tsm_maker_faults *faults,
+                      const struct tsm_write_loss *list, size_t n)
+{
+    for (size_t i = 0; i < faults->n; i++)
+        remark(r, faults->list[i].first, faults->list[i].points, "like it");
+    for (size_t i = 0; i < n; i++)
+        if (list[i].n)
+            remark(r, list[i].cause, list[i].n, NULL);
+}
+
+/* At most one line a minute: senders hardly show what they are told. */
+static void log_loss(struct tsm_request *r, uint64_t points, struct tsm_str cause)
 {
     int64_t minute = tsm_monotonic() / TSM_MINUTE + 1;
     struct tsm_buf text = {0};
@@ -159,6 +173,19 @@ void tsm_write_log_loss(struct tsm_request *r, uint64_t points, struct tsm_str c
     tsm_utf8_line(&text, cause);
     r->opt->log(r->opt->log_ctx, tsm_buf_cstr(&text));
     tsm_buf_release(&text);
+}
+
+const char *tsm_write_report(struct tsm_request *r, const struct tsm_write_result *result,
+                             uint64_t stored)
+{
+    const struct tsm_api_call *call = tsm_call(r);
+    if (call->withheld_cause)
+        remark(r, call->withheld_cause, 0, NULL);
+    if (result->rejected)
+        remark(r, result->first_cause, result->rejected, "for this or other causes");
+    if (stored < call->points)
+        log_loss(r, call->points - stored, tsm_str_of(call->remark));
+    return call->remark;
 }
 
 /* ---- answers --------------------------------------------------------------------------------- */
@@ -256,7 +283,9 @@ static void answer(struct tsm_request *r, const struct tsm_write_result *result)
         if (rejected || call->parse_errors.len)
             tsm_call_add_reason(r, result->expired && !call->withheld ? TSM_REASON_EXPIRED
                                                                       : TSM_REASON_NONE);
-        if (rejected)
+        if (call->remark)
+            partial(r, tsm_str_of(call->remark), rejected);
+        else if (rejected)
             partial(r, tsm_str_of(call->withheld ? call->withheld_cause : result->first_cause),
                     rejected);
         else if (call->parse_errors.len)

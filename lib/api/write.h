@@ -12,7 +12,9 @@
 #include "format/line.h"
 #include "api/rejected.h"
 
+struct tsm_maker_faults;
 struct tsm_request;
+struct tsm_write_result;
 
 /* A member of a group may not have heard of a new database, policy or right yet. And a server may
  * have too many writes on their way. True: it waits, and the request's handler is called again. */
@@ -35,10 +37,13 @@ struct tsm_write_loss {
     const char *cause;
 };
 
-/* Lists those that have occurred, in the request's arena. NULL: none has. */
-const char *tsm_write_losses(struct tsm_request *r, const struct tsm_write_loss *list, size_t n);
-/* Logs at most one line a minute: senders hardly show what they are told. */
-void tsm_write_log_loss(struct tsm_request *r, uint64_t points, struct tsm_str cause);
+/* Notes the faults, and those of the list that have occurred, for tsm_write_report(). */
+void tsm_write_losses(struct tsm_request *r, const struct tsm_maker_faults *faults,
+                      const struct tsm_write_loss *list, size_t n);
+/* Returns the causes of all that a successful write has left out, in the request's arena; NULL:
+ * nothing. Logs them if points are among that. */
+const char *tsm_write_report(struct tsm_request *r, const struct tsm_write_result *result,
+                             uint64_t stored);
 /* Answers after a decoder has failed. */
 void tsm_write_undecoded(struct tsm_request *r, int rc, const struct tsm_err *err);
 

@@ -97,7 +97,9 @@ static void outcome(struct tsm_str series, bool unknown_first, struct tsm_buf *o
     tsm_buf_str(&request, series);
     tsm_pb_wrap(&request, 1, 0);
     int rc = tsm_prometheus_write(TSM_PROMETHEUS_1, tsm_buf_view(&request), &points, &d, NULL);
-    tsm_buf_printf(out, "%d %d %s ", rc, (int)d.invalid, d.cause.msg);
+    tsm_buf_printf(out, "%d %d ", rc, (int)d.invalid.points);
+    for (size_t i = 0; i < d.invalid.n; i++)
+        tsm_buf_puts(out, d.invalid.list[i].first);
     for (size_t i = 0; i < points.n; i++)
         tsm_line_point(out, &points.points[i], points.fields);
     tsm_points_release(&points);
@@ -121,7 +123,7 @@ static void short_labels_with_any_byte_changed(void **state)
         outcome(tsm_buf_view(&series), true, &plain);
         assert_true(tsm_str_eq(tsm_buf_view(&fast), tsm_buf_view(&plain)));
     }
-    assert_string_equal(tsm_buf_cstr(&fast), "0 0  up,__name__=up,job=x\\ y,z=1 value=1 2000000");
+    assert_string_equal(tsm_buf_cstr(&fast), "0 0 up,__name__=up,job=x\\ y,z=1 value=1 2000000");
     tsm_buf_release(&series);
     tsm_buf_release(&fast);
     tsm_buf_release(&plain);
@@ -194,8 +196,9 @@ static void writes_2(void **state)
     assert_int_equal(dropped.not_finite, 1);
     assert_int_equal(dropped.histograms, 1);
     assert_int_equal(dropped.exemplars, 2);
-    assert_int_equal(dropped.invalid, 8);
-    assert_string_equal(dropped.cause.msg, "metric \"up\": time outside range");
+    assert_int_equal(dropped.invalid.points, 8);
+    assert_string_equal(dropped.invalid.list[0].first, "metric \"up\": time outside range");
+    assert_int_equal(dropped.invalid.list[0].points, 1);
     assert_int_equal(tsm_prometheus_write(TSM_PROMETHEUS_1, message, &points, &dropped, NULL),
                      TSM_EUSAGE);
     tsm_points_release(&points);
