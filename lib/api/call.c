@@ -14,6 +14,7 @@
 #include "meta/meta_view.h"
 #include "meta/succession.h"
 #include "api/freshness.h"
+#include "api/loss_log.h"
 #include "api/routed.h"
 #include "api/spares.h"
 #include "http/stream.h"
@@ -441,10 +442,12 @@ void tsm_call_error(struct tsm_request *r, struct tsm_str message)
     else if (!tsm_request_field(r, "X-Requested-With")
                   .n) /* a script asks for the password itself */
         tsm_request_header(r, "WWW-Authenticate", TSM_STR("Basic realm=\"InfluxDB\""));
-    if (r->route && (r->route->needs & TSM_API_OTLP))
+    if (r->route && (r->route->needs & TSM_API_OTLP)) {
         put_status(r, message);
-    else
+        tsm_loss_log(r, 0, message);
+    } else {
         tsm_result_error(&r->text, call->format, call->pretty, text);
+    }
     tsm_free(text);
 }
 

@@ -81,7 +81,7 @@ struct tsm_api {
     atomic_ullong failed_logins[TSM_AUDITED]; /* logged lines: the minute << 32 | a hash */
     struct tsm_api_figures figures;
     atomic_ullong health_logged; /* hash of the last cause that /health has withheld; 0: none */
-    atomic_llong loss_logged;    /* the minute of the last line of tsm_write_log_loss() */
+    atomic_llong loss_logged;    /* the minute of the last line of tsm_loss_log() */
     int64_t started;             /* nanoseconds since 1970 */
 };
 

@@ -97,10 +97,9 @@ void tsm_api_otlp_metrics(struct tsm_request *r)
     tsm_write_begin(r);
     TSM_API_COUNT(tsm_call(r)->api, otlp_writes, 1);
     if (!to.database.n && is_supported(r))
-        tsm_request_error(
-            r, TSM_HTTP_BAD_REQUEST,
-            "database is required: set OTEL_EXPORTER_OTLP_HEADERS=X-Tsm-Database=NAME, "
-            "or give the parameter db");
+        tsm_request_error(r, TSM_HTTP_BAD_REQUEST,
+                          "database is required: set OTEL_EXPORTER_OTLP_METRICS_HEADERS="
+                          "X-Tsm-Database=NAME, or give the parameter db");
     if (!r->status && tsm_write_allowed(r, to.database) && is_supported(r) &&
         read_points(r, &points)) {
         tsm_write_points(r, to.database, to.rp, &points);

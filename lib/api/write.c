@@ -20,6 +20,7 @@
 #include "api/bucket.h"
 #include "api/freshness.h"
 #include "api/key_cache.h"
+#include "api/loss_log.h"
 #include "api/point_maker.h"
 #include "api/request_tracker.h"
 #include "api/routes.h"
@@ -162,19 +163,6 @@ void tsm_write_losses(struct tsm_request *r, const struct tsm_maker_faults *faul
             remark(r, list[i].cause, list[i].n, NULL);
 }
 
-/* At most one line a minute: senders hardly show what they are told. */
-static void log_loss(struct tsm_request *r, uint64_t points, struct tsm_str cause)
-{
-    int64_t minute = tsm_monotonic() / TSM_MINUTE + 1;
-    struct tsm_buf text = {0};
-    if (!r->opt->log || atomic_exchange(&tsm_call(r)->api->loss_logged, minute) == minute)
-        return;
-    tsm_buf_printf(&text, "%s: %" PRIu64 " points are rejected: ", r->route->path, points);
-    tsm_utf8_line(&text, cause);
-    r->opt->log(r->opt->log_ctx, tsm_buf_cstr(&text));
-    tsm_buf_release(&text);
-}
-
 const char *tsm_write_report(struct tsm_request *r, const struct tsm_write_result *result,
                              uint64_t stored)
 {
@@ -184,7 +172,7 @@ const char *tsm_write_report(struct tsm_request *r, const struct tsm_write_resul
     if (result->rejected)
         remark(r, result->first_cause, result->rejected, "for this or other causes");
     if (stored < call->points)
-        log_loss(r, call->points - stored, tsm_str_of(call->remark));
+        tsm_loss_log(r, call->points - stored, tsm_str_of(call->remark));
     return call->remark;
 }
 
