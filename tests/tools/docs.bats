@@ -535,7 +535,7 @@ without_example() {
     echo 'client.write_points([])' >>block.01 # Home Assistant checks its settings this way
     compare /usr/bin/python3
     put home "°C,domain=sensor,entity_id=kitchen value=21.5 $(date -d '3 hours ago' +%s)"
-    open_page clients.md ': sql:'
+    open_page clients.md ': sql: Home Assistant'
     shows ',21.5]' 'curl -sG -u sensors:secret a:8086/query -d db=home --data-urlencode q@block.01'
 }
 
@@ -733,6 +733,8 @@ not_run_here() {
 ^migration.md: sh: From a (directory|backup):
 # tests/interop/collectd.test and opentsdb.test run them.
 ^clients.md: (apache: collectd|bash: OpenTSDB's senders):
+# tests/interop/writers.test runs them.
+^clients.md: sql: Totals and means:
 # tests/interop/backends.test runs it.
 ^replication.md: sh: Fill .*: curl .*/proxy/fill
 # Installation needs root; the build and the tests cannot run inside a test.
