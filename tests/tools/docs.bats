@@ -734,7 +734,7 @@ not_run_here() {
 # tests/interop/collectd.test and opentsdb.test run them.
 ^clients.md: (apache: collectd|bash: OpenTSDB's senders):
 # tests/interop/writers.test runs them.
-^clients.md: sql: Totals and means:
+^clients.md: (js:|sql: Totals and means:)
 # tests/interop/backends.test runs it.
 ^replication.md: sh: Fill .*: curl .*/proxy/fill
 # Installation needs root; the build and the tests cannot run inside a test.
