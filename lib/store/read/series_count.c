@@ -315,7 +315,7 @@ static int is_in_files(const struct counting *c, struct tsm_str series, bool *is
 {
     int code = TSM_OK;
     *is = false;
-    for (const struct list *l = c->lists; l < c->lists + c->n && !*is && !code; l++) {
+    for (const struct list *l = c->lists; l && l < c->lists + c->n && !*is && !code; l++) {
         struct tsm_str there = {0};
         uint32_t at;
         code = seek(l, series, &at, err);
