@@ -21,7 +21,7 @@
 
 /* Each name in the query is compared with each name in the request. These limits bound the work. */
 enum {
-    PARAMS_MAX = 128,   /* bytes of bound parameters */
+    PARAMS_MAX = 256,   /* bytes of bound parameters */
     WORK_MAX = 1 << 26, /* bytes of the query and the error, times bytes of the body */
 };
 

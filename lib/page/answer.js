@@ -5,22 +5,26 @@ import { drawChart, markPartial, showChart } from "./chart.js";
 import { confirmChange } from "./confirm.js";
 import { binWidths, countFigures } from "./counts.js";
 import { remember, showError } from "./editor.js";
+import { prepareEvents, showRepeats } from "./events.js";
 import {
     amountsOf,
+    groupsByTime,
     intervalOf,
     measurementOf,
     pointsOf,
+    quoteText,
     statementsOf,
     usesRange,
 } from "./influxql.js";
 import { idOf, pivot, usual } from "./pivot.js";
+import { describeExpiry } from "./policies.js";
 import { drawRange, setRange } from "./range.js";
-import { aggregated, columnOf, isNumeric, queryOf, seriesCountOf } from "./selection.js";
+import { aggregated, columnOf, endsOf, queryOf, seriesCountOf } from "./selection.js";
 import { sheetOf } from "./sheet.js";
 import { state } from "./state.js";
 import { formatCount, renewTables, tables } from "./table.js";
 import { ALL_TIME, bounds, parameters, step } from "./time.js";
-import { describeExpiry, listDatabases } from "./tree.js";
+import { listDatabases } from "./tree.js";
 
 /**
  * A state, and what is sent for it. "The last hour" has become two times.
@@ -149,7 +153,8 @@ async function execute(question, { pressedRun, again = false }) {
     const { query, span, options, signal } = question,
         began = performance.now();
     try {
-        options.params = parameters(span, await binWidths(question));
+        const events = await prepareEvents(question);
+        options.params = parameters(span, { ...events.params, ...(await binWidths(question)) });
         const [answer, combined] = await Promise.all([
             askOrChange(question, pressedRun),
             countSeries(question),
@@ -158,7 +163,8 @@ async function execute(question, { pressedRun, again = false }) {
         if (!again) remember(options.db, query);
         const more = showAnswer(question, answer, combined, again);
         showStatus(question, answer, answer.done ? 0 : performance.now() - began);
-        showNotes(question, answer, more);
+        showNotes(answer, more);
+        showRepeats(answer, events, span.from);
         const error = answer.results.find((r) => r.error)?.error;
         const all = answer.results.flatMap((r) => r.series);
         if (answer.done && !all.length) say(error ? "" : answer.done);
@@ -240,6 +246,7 @@ function showStatus(question, answer, took) {
     const all = answer.results.flatMap((r) => r.series),
         count = all.reduce((n, s) => n + s.values.length, 0),
         failed = answer.results.some((r) => r.error);
+    if (failed && !count) return void say("");
     const label = answer.cut ? "Save all as CSV" : "Save CSV";
     $("status").replaceChildren(
         `${formatCount(count)} ${count === 1 ? "row" : "rows"} in ${formatCount(all.length)} series`,
@@ -252,24 +259,25 @@ function showStatus(question, answer, took) {
 }
 
 // All that the screen leaves out, and the warnings of the server.
-/** @type {(question: Question, answer: Answer, more: number) => void} */
-function showNotes({ state: s }, { results, cut }, more) {
+/** @type {(answer: Answer, more: number) => void} */
+function showNotes({ results, cut }, more) {
     const notes = results.flatMap((r) => r.messages || []).map((m) => `${m.level}: ${m.text}`);
     if (cut)
         notes.push("The answer is cut: later rows and series are missing. Choose a shorter range.");
     if (more) notes.push(`Only the table has the other ${formatCount(more)} lines.`);
     $("warnings").textContent = [...new Set(notes)].join("\n");
-    $("changes").hidden = ["raw", "histogram"].includes(s.fn) || s.fields.every(isNumeric);
 }
 
-/** @type {(question: Question, outcome: {error?: string}) => Promise<void>} */
+/** @type {(question: Question, outcome: {error?: string, empty?: boolean}) => Promise<void>} */
 async function showHints(question, outcome) {
-    const { query, options, signal } = question,
-        { error } = outcome,
-        now = Date.now();
-    const { hints, range = null } = await explain(query, options, outcome, signal);
+    const { state: s, query, span, options, signal } = question,
+        { error, empty } = outcome;
+    // Clicked events are read without a beginning. That is not the range of the bars before them.
+    const subject = s.fields.length && !error && !empty ? statementsOf(query)[0] : query;
+    const { hints, range = null } = await explain(subject, options, outcome, signal);
     if (!error) {
-        const note = await attempt(() => describeExpiry(question.state, now - range?.from, signal));
+        const age = Date.now() - (range?.from ?? span.from),
+            note = await attempt(() => describeExpiry(s, age, signal));
         $("hints").textContent = (note || "") + hints;
         if (!usesRange(query)) drawRange(range);
         await attempt(async () => markPartial(await withData(range, question)));
@@ -288,15 +296,18 @@ async function withData(range, { state: s, query, span, signal }) {
         return range;
     const params = parameters({ from: range.from - length, to: span.to + length });
     // A reading stands for the usual time until the next one, and is seldom on the dot.
-    /** @type {(order: string, sign: number) => Promise<number>} */
-    const edge = async (order, sign) => {
-        const points = pointsOf(first, `ORDER BY time ${order} LIMIT 100`);
-        const found = await rows(points, { db: s.db, params }, signal);
-        const times = [...new Set(found.map((row) => Date.parse(row.time)))];
+    /** @type {(order: string, selector: string, sign: number) => Promise<number>} */
+    const edge = async (order, selector, sign) => {
+        const points = pointsOf(first, `ORDER BY time ${order} LIMIT 100`),
+            queries = [points, ...endsOf(s, selector)];
+        const found = await Promise.all(queries.map((q) => rows(q, { db: s.db, params }, signal)));
+        const times = [...new Set(found[0].map((row) => Date.parse(row.time)))];
         const distance = usual(times.slice(1).map((t, i) => Math.abs(t - times[i])));
-        return times[0] + sign * (distance ? distance + length / 100 : length / 20);
+        const end = sign * Math.max(...found.flat().map((row) => sign * Date.parse(row.time)));
+        if (!Number.isFinite(end)) return NaN; // no data, so nothing is narrowed
+        return end + sign * (distance ? distance + length / 100 : length / 20);
     };
-    const [from, to] = await Promise.all([edge("ASC", -1), edge("DESC", 1)]);
+    const [from, to] = await Promise.all([edge("ASC", "first", -1), edge("DESC", "last", 1)]);
     return { from: from > range.from ? from : range.from, to: to < range.to ? to : range.to };
 }
 
@@ -304,9 +315,14 @@ async function withData(range, { state: s, query, span, signal }) {
 
 // Only the rest of a cut answer has to come from the server.
 /** @type {(question: Question, answer: Answer) => Promise<void>} */
-async function saveCsv({ query, options }, { results, cut }) {
+async function saveCsv({ state: s, query, options }, { results, cut }) {
     const name = (measurementOf(query) || "answer").replace(/[^\p{L}\p{N}.-]+/gu, "_");
-    const file = cut ? await sheet(query, options) : sheetOf(results);
+    // In a typed query, or beside time(), a zone could change the rows.
+    const zoned = statementsOf(query).map((text) =>
+        groupsByTime(text) ? text : `${text} tz(${quoteText(s.zone)})`,
+    );
+    const whole = s.fields.length ? zoned.join(";") : query,
+        file = cut ? await sheet(whole, options) : sheetOf(results, s.zone);
     save([...name].slice(0, 60).join("") + ".csv", file);
 }
 

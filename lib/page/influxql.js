@@ -65,10 +65,19 @@ export function wordBefore(query, cursor, names) {
 
 // The measurement that a query reads first, without its quotes; "" when there is none yet.
 export function measurementOf(query) {
-    const from = /\bFROM\s+/i.exec(bare(query) + " ");
+    const from = /\bFROM\s+(?![\s(])/i.exec(bare(query) + " ");
     const rest = from ? query.slice(from.index + from[0].length) : "";
     const name = /^(?:(?:"(?:[^"\\]|\\.)*"|\w+)?\.)*(?:"((?:[^"\\]|\\.)*)"|([\w:-]+))/.exec(rest);
     return name ? unescape(name[2] || name[1] || "") : "";
+}
+
+// The policy in the first FROM policy.measurement, without its quotes; "" if that names none.
+/** @param {string} query */
+export function policyOf(query) {
+    const [all, policy] = /\bFROM\s+(?:(\0+|\w+)\.|(?![\s(]))/i.exec(bare(query)) || [];
+    if (!policy) return "";
+    const end = bare(query).indexOf(all) + all.length - 1;
+    return unescape(query.slice(end - policy.length, end).replace(/^"|"$/g, ""));
 }
 
 // The fields, wildcards and regular expressions that a list of columns reads.

@@ -31,6 +31,8 @@
     X(answer, "/page/answer.js", "answer.js", SCRIPT)          \
     X(confirm, "/page/confirm.js", "confirm.js", SCRIPT)       \
     X(counts, "/page/counts.js", "counts.js", SCRIPT)          \
+    X(events, "/page/events.js", "events.js", SCRIPT)          \
+    X(policies, "/page/policies.js", "policies.js", SCRIPT)    \
     X(lanes, "/page/lanes.js", "lanes.js", SCRIPT)             \
     X(sheet, "/page/sheet.js", "sheet.js", SCRIPT)             \
     X(api, "/page/api.js", "api.js", SCRIPT)                   \

@@ -17,6 +17,11 @@ export const isNumeric = ({ type }) => ["float", "integer", "unsigned"].includes
 export const aggregated = (s) =>
     ["raw", "histogram"].includes(s.fn) ? [] : s.fields.filter(isNumeric);
 
+// The fields of which only changes may be shown.
+/** @param {State} s */
+export const changing = (s) =>
+    ["raw", "histogram"].includes(s.fn) ? [] : s.fields.filter((f) => !isNumeric(f));
+
 // As it stands after FROM.
 /** @param {{policy: string, measurement: string}} s */
 export const sourceOf = ({ policy, measurement }) =>
@@ -26,18 +31,23 @@ export const sourceOf = ({ policy, measurement }) =>
 /** @param {State} s */
 const tagsOf = (s) => [...new Set([...s.groups, ...s.values.map(([tag]) => tag)])].map(quote);
 
-// FROM and WHERE. A chosen interval moves the start, so that the first one is whole.
-/** @type {(s: State, interval?: string) => string} */
-function pointsIn(s, interval = "auto") {
+// FROM and WHERE.
+/** @type {(s: State, times: string) => string} */
+function pointsAt(s, times) {
     const conditions = [...new Set(s.values.map(([tag]) => tag))].map((tag) => {
         const any = s.values.flatMap(([t, v]) =>
             t === tag ? `${quote(t)} = ${quoteText(v)}` : [],
         );
         return any.length > 1 ? `(${any.join(" OR ")})` : any[0];
     });
+    return `FROM ${sourceOf(s)} WHERE ${[times, ...conditions].join(" AND ")}`;
+}
+
+// Those of the range. A chosen interval moves the start, so that the first one is whole.
+/** @type {(s: State, interval?: string) => string} */
+function pointsIn(s, interval = "auto") {
     const start = interval === "auto" ? "$from" : `date_trunc('${interval}', $from)`;
-    const where = [`time >= ${start}`, "time < $to", ...conditions].join(" AND ");
-    return `FROM ${sourceOf(s)} WHERE ${where}`;
+    return pointsAt(s, `time >= ${start} AND time < $to`);
 }
 
 // Intervals of a day or more, and chosen ones, follow the calendar of the zone.
@@ -45,12 +55,14 @@ function pointsIn(s, interval = "auto") {
 const zoneClause = (s) =>
     s.interval !== "auto" || step(bounds(s)) >= DAY ? ` tz(${quoteText(s.zone)})` : "";
 
-// A summary's t_min and t_max keep their extremes, unless something else is asked of them.
+// A summary's t_min and t_max keep their extremes, unless something else is asked of them. So do
+// min_t and max_t in a policy that is named as DOWNSAMPLE does it, where sums and counts add up.
 /** @type {(s: State, field: Field) => string} */
 function functionOf(s, { name }) {
-    const extreme = /_(min|max)$/.exec(name)?.[1];
-    if (s.fn === "auto") return extreme || "mean";
-    return extreme && ["min", "max"].includes(s.fn) && s.fields.length > 1 ? extreme : s.fn;
+    const part = /_\d+[smhd]$/.test(s.policy) && /^(min|max|sum|count)_/.exec(name)?.[1];
+    const own = part === "count" ? "sum" : part || /_(min|max)$/.exec(name)?.[1] || "mean";
+    const extremes = [own, s.fn].every((fn) => ["min", "max"].includes(fn));
+    return s.fn === "auto" || (extremes && s.fields.length > 1) ? own : s.fn;
 }
 
 // Its name in the answer.
@@ -71,11 +83,16 @@ function intervals(s) {
     );
 }
 
-// The first point of each stored series, and those that differ from the one before.
+// For each stored series, the last point before the range and those in it: all for "raw", else
+// those that differ from the one before. events.js sets $since and $repeats.
 /** @type {(s: State, field: Field) => string} */
-function changes(s, { name }) {
-    const x = quote(name);
-    return `SELECT ${x} ${pointsIn(s)} GROUP BY * HAVING ${x} != lag(${x}) OR lag(${x}) IS NULL`;
+function events(s, { name, type }) {
+    const x = quote(name),
+        within = `SELECT ${x} ${pointsIn(s)} GROUP BY *`,
+        before = `SELECT last(${x}) AS ${x} ${pointsAt(s, "time < $since")} GROUP BY *`,
+        all = `SELECT ${x} FROM (${within}), (${before}) GROUP BY *`;
+    const repeats = type === "string" ? " OR $repeats" : "";
+    return s.fn === "raw" ? all : `${all} HAVING ${x} != lag(${x}) OR lag(${x}) IS NULL${repeats}`;
 }
 
 // answer.js finds a width for $bin1, $bin2 and so on.
@@ -83,7 +100,8 @@ function changes(s, { name }) {
 function counts(s, field, number) {
     const x = quote(field.name),
         width = "$bin" + number;
-    const bin = `floor(${x} / ${width}) * ${width} AS ${quote(field.name + " bin")}`;
+    const slack = field.type === "float" ? " + 0.000000001" : ""; // 0.3 / 0.1 is less than 3
+    const bin = `floor(${x} / ${width}${slack}) * ${width} AS ${quote(field.name + " bin")}`;
     const groups = [...tagsOf(s), isNumeric(field) ? bin : x + "::field"].join(", ");
     return `SELECT count(${x}) ${pointsIn(s)} GROUP BY ${groups}`;
 }
@@ -93,11 +111,22 @@ function counts(s, field, number) {
 export function queryOf(s) {
     if (!s.fields.length) return s.query;
     if (s.fn === "histogram") return s.fields.map((f, i) => counts(s, f, i + 1)).join(";\n");
-    if (s.fn === "raw")
-        return `SELECT ${s.fields.map((f) => quote(f.name)).join(", ")} ${pointsIn(s)} GROUP BY *`;
-    const events = s.fields.filter((f) => !isNumeric(f)).map((f) => changes(s, f));
-    return [...(aggregated(s).length ? [intervals(s)] : []), ...events].join(";\n");
+    const numbers = s.fields.filter(isNumeric).map((f) => quote(f.name));
+    const first =
+        s.fn === "raw" ? `SELECT ${numbers.join(", ")} ${pointsIn(s)} GROUP BY *` : intervals(s);
+    const others = s.fields.filter((f) => !isNumeric(f)).map((f) => events(s, f));
+    return [...(numbers.length ? [first] : []), ...others].join(";\n");
 }
+
+/** @type {(s: State, field: Field) => string} */
+export const pointCountOf = (s, { name }) => `SELECT count(${quote(name)}) ${pointsIn(s)}`;
+
+// Queries for the first or last point of each aggregated field, which also find downsampled ones.
+/** @type {(s: State, selector: string) => string[]} */
+export const endsOf = (s, selector) =>
+    aggregated(s).map(
+        (f) => `SELECT ${selector}(${quote(f.name)}) ${pointsIn(s, s.interval)}${zoneClause(s)}`,
+    );
 
 // A query for the number of stored series in each line of an aggregated field.
 /** @type {(s: State, field: Field) => string} */

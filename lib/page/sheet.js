@@ -1,5 +1,6 @@
 // sheet.js: the answer on the screen as a file, in the format "sheet" of lib/result/csv.c.
 import { isNumber } from "./api.js";
+import { formatTime, toWall } from "./time.js";
 
 /** @param {any} value */
 function cell(value) {
@@ -9,19 +10,25 @@ function cell(value) {
     return /^$|^ | $|[,;"\t\n\r]/.test(value) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
-/** @param {string} time of the API */
-const readable = (time) => time.replace("T", " ").replace("Z", "");
+// As the table shows a time of the API, and with its offset unless the zone is UTC.
+/** @type {(time: string, zone: string) => string} */
+function readable(time, zone) {
+    const offset = toWall(Date.parse(time), zone) - Date.parse(time);
+    const clock = new Date(Math.abs(offset)).toISOString().slice(11, 19).replace(/:00$/, "");
+    return formatTime(time, zone) + (zone === "UTC" ? "" : (offset < 0 ? "-" : "+") + clock);
+}
 
-/** @param {import("./api.js").Result[]} results */
-export function sheetOf(results) {
+/** @type {(results: import("./api.js").Result[], zone: string) => Blob} */
+export function sheetOf(results, zone) {
     const lines = [];
     let last = "";
     for (const { name, tags = {}, columns, values } of results.flatMap((r) => r.series)) {
         const header = ["name", ...Object.keys(tags), ...columns].map(cell).join();
         const prefix = [name, ...Object.values(tags)].map((text) => cell(text || null));
+        const isTimed = columns[0] === "time";
         for (const row of values) {
             if (header !== last) lines.push(...(last ? [""] : []), (last = header));
-            const cells = row.map((v, i) => cell(i || columns[0] !== "time" ? v : readable(v)));
+            const cells = row.map((v, i) => cell(i || !isTimed ? v : readable(v, zone)));
             lines.push([...prefix, ...cells].join());
         }
     }

@@ -107,11 +107,14 @@ export function suits(interval, { from, to }) {
     return count >= 2 && count <= 5 * ROWS;
 }
 
-// The parameter `params` of /query: $from, $to, $step and further numbers. It is made as text,
-// since nanoseconds are too long for a number of JavaScript.
-/** @type {(span: Span, more?: Record<string, number>) => string} */
+/** @param {number} time */
+export const nanoseconds = (time) => BigInt(Math.round(time)) * 1000000n;
+
+// The parameter `params` of /query: $from, $to, $step, and further numbers or booleans. It is made
+// as text, since nanoseconds are too long for a number of JavaScript.
+/** @type {(span: Span, more?: object) => string} */
 export function parameters(span, more = {}) {
-    const [from, to] = [span.from, span.to].map((t) => BigInt(Math.round(t)) * 1000000n);
-    const rest = JSON.stringify({ step: { duration: step(span) + "ms" }, ...more });
-    return `{"from":${from},"to":${to},${rest.slice(1)}`;
+    const all = { from: nanoseconds(span.from), to: nanoseconds(span.to), ...more };
+    const members = Object.entries(all).map(([key, value]) => `"${key}":${value}`);
+    return `{${members},"step":{"duration":"${step(span)}ms"}}`;
 }

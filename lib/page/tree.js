@@ -2,10 +2,10 @@
 // tag or a value changes the selection in the state, and drawTree() marks what is selected.
 import { $, el, name } from "./dom.js";
 import { ApiError, rows } from "./api.js";
-import { intervalOf, quote } from "./influxql.js";
+import { quote } from "./influxql.js";
+import { policiesOf } from "./policies.js";
 import { isAt, movedTo, sourceOf, toggled } from "./selection.js";
 import { change, state } from "./state.js";
-import { duration } from "./time.js";
 
 const MOST = 500; // names that are shown of a list
 const MOST_OPENED = 10; // measurements that a search opens, to show their fields
@@ -76,34 +76,6 @@ function tagBranch(place, tag) {
     };
     const isGroup = () => isAt(state, place) && state.groups.includes(tag);
     return branch(tag, load, () => isGroup() || chosen().length > 0, "tag");
-}
-
-// The default one comes first. `key` is how the state names a policy.
-async function policiesOf(db, signal = undefined) {
-    const policies = await rows("SHOW RETENTION POLICIES", { db }, signal);
-    policies.sort((a, b) => b.default - a.default);
-    return policies.map((policy) => ({ ...policy, key: policy.default ? "" : policy.name }));
-}
-
-// A line that names the policies to click, if that of the selection does not reach `age` back.
-/** @type {(s: import("./state.js").State, age: number, signal?: AbortSignal) => Promise<string>} */
-export async function describeExpiry({ db, policy, measurement }, age, signal) {
-    if (!measurement) return "";
-    const keeps = (p) => intervalOf(`time(${p.duration})`).length || Infinity;
-    const policies = await policiesOf(db, signal);
-    const own = policies.find((p) => p.key === policy);
-    if (!own || !(age > keeps(own))) return "";
-    const others = [];
-    for (const other of policies.filter((p) => keeps(p) > keeps(own))) {
-        const source = sourceOf({ policy: other.key, measurement });
-        if ((await rows("SHOW FIELD KEYS FROM " + source, { db }, signal)).length)
-            others.push(quote(other.name));
-    }
-    if (!others.length) return "";
-    return (
-        `The range begins before the ${duration(keeps(own))} that ${quote(own.name)} keeps. ` +
-        `For older data, choose the retention policy ${others.join(" or ")} in the tree.\n`
-    );
 }
 
 // The fields and tags in a policy. All but the default one have a branch of their own.
