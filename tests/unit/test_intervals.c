@@ -412,7 +412,7 @@ static void count_bytes(struct tsm_buf *answer)
 static void refuse_formulas(struct tsm_buf *question)
 {
     if (question->data[1] > TSM_ASK_STATES)
-        question->data[0] = 0; /* its version */
+        question->data[0] = 127; /* an unknown version; 0 would ask for a whole SELECT */
 }
 
 static char *answer(struct tsm_str query, bool split, unsigned disabled, uint64_t limit)
