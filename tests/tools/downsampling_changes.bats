@@ -55,7 +55,7 @@ fails() {
 
 # REFILL…: the command that waits for a sweep.
 deletes() {
-    fails "time >= '2024-01-01T01:00:00Z' or" q "DELETE FROM autogen.m WHERE time > $(t 1:20)"
+    fails "none of time >= '2024-01-01T01:00:00Z' AND" q "DELETE FROM autogen.m WHERE time > $(t 1:20)"
     fails "time < '2024-01-01T02:00:00Z'" q "DELETE FROM m WHERE time < $(t 1:20)"
     fails "AND time >= '2024-01-02T00:00:00Z'" q 'DELETE FROM m WHERE v > 5'
     fails 'no tag or field' q "DELETE FROM autogen.m WHERE hh != 'a' AND time < $(t 24)"
@@ -157,7 +157,7 @@ renames() {
     fails "$raw" tsm-edit shift-time m n --by 1h
     fails "$raw" tsm-edit --where 'v > 5' delete-values m v
     fails 'no raw points left' tsm-edit convert old gone float
-    fails "time >= '2024-01-01T01:00:00Z' or" tsm-edit --where "time > $(t 1:20)" set-tag m h=c
+    fails "none of time >= '2024-01-01T01:00:00Z' AND" tsm-edit --where "time > $(t 1:20)" set-tag m h=c
     fails 'follow their raw' tsm-edit -p autogen_1h --where "$raw" set-field m 'sum_v = 0'
     tsm-edit --save saved --where "time > $(t 30:20)" set-field m 'v = v * 10'
     has "$STORED" '1=3 2=8 30=21 31=10 32=80'
