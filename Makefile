@@ -40,21 +40,26 @@ comma := ,
 BUILD ?= build$(if $(SANITIZER),-$(subst $(comma),-,$(SANITIZER)))
 FUZZ_BUILD = build-fuzz
 
+APT := $(shell command -v apt-get)
+# The compiler is GCC 16 or later. Debian 12 and 13 have no package of it, but one of clang 22.
+CLANG = clang-22
 ifeq ($(origin CC),default)
-CC = gcc
+CC := $(if $(APT),$(shell gcc -dumpversion 2>/dev/null | grep -qE '^(1[6-9]|[2-9][0-9])' && echo gcc || echo $(CLANG)),gcc)
 endif
 OPTIMIZE ?= $(if $(SANITIZER),-O1,-O2)
 WARNINGS = -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wpointer-arith -Wwrite-strings
 override CPPFLAGS += -D_GNU_SOURCE -DTSM_VERSION_TEXT='"$(VERSION)"' -Ilib -Icmd
 CFLAGS ?= -g
-override CFLAGS := -std=c11 $(OPTIMIZE) $(WARNINGS) -fno-math-errno -pthread $(CFLAGS)
+override CFLAGS := -std=c23 $(OPTIMIZE) $(WARNINGS) -fno-math-errno -pthread $(CFLAGS)
 override LDFLAGS += -pthread -Wl,--as-needed
-# The same results on every processor: char has a sign, and a * b + c is rounded twice, which gcc does by -std=c11.
+# The same results on every processor: char has a sign, and a * b + c is rounded twice, which gcc does by -std=c23.
 MACROS := $(shell $(CC) -dM -E -x c /dev/null 2>/dev/null)
 override CFLAGS += $(if $(filter __CHAR_UNSIGNED__,$(MACROS)),-fsigned-char) $(if $(filter __clang__,$(MACROS)),-ffp-contract=off)
+# The code expects that an initializer clears the rest of a union, which gcc does only on request.
+CLEAR_UNIONS := $(if $(filter __clang__,$(MACROS)),,-fzero-init-padding-bits=unions)
+override CFLAGS += $(CLEAR_UNIONS)
 
 # ---- libraries ----------------------------------------------------------------------------------
-APT := $(shell command -v apt-get)
 PKG_CONFIG ?= pkg-config
 # msgpack-c has this name since its version 6.
 MSGPACK_MODULE := $(if $(shell $(PKG_CONFIG) --exists msgpack-c 2>/dev/null || $(PKG_CONFIG) --modversion msgpack 2>/dev/null),msgpack,msgpack-c)
@@ -151,7 +156,7 @@ $(BUILD)/%.o: %.c Makefile | $(READY)
 
 # A .cc file makes a C++ library callable from C. The same compiler takes it, with the flags
 # that are not for C alone.
-for_cxx = -std=c++17 -fno-exceptions $(filter-out -std=% -W%-prototypes -Werror=implicit%,$(1))
+for_cxx = -std=c++23 -fno-exceptions $(filter-out -std=% -W%-prototypes -Werror=implicit%,$(1))
 $(BUILD)/%.o: %.cc Makefile | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,CC)$(CCACHE) $(CC) $(CPPFLAGS) $(call for_cxx,$(CFLAGS)) $(RELOCATABLE) -MMD -MP -MT '$$(BUILD)/$*.o' -c -o $@ $<
@@ -237,7 +242,7 @@ $(BUILD)/torture/$(LAST_RELEASE): | $(READY)
 	$(call brief,MK)if git cat-file -e '$(COMMIT)^{commit}' 2>/dev/null; then \
 	    git archive $(COMMIT) | tar -x -C $(RELEASE) && \
 	    CCACHE_BASEDIR='$(CURDIR)' $(MAKE) --no-print-directory $(if $(filter 1,$(V)),,-s) -C $(RELEASE) \
-	        CC='$(CCACHE) $(CC)' CCACHE= BUILD=build OPTIMIZE=-O0 WARNINGS=-w CFLAGS= SANITIZER= \
+	        CC='$(CCACHE) $(CC)' CCACHE= BUILD=build OPTIMIZE=-O0 WARNINGS=-w CFLAGS=$(CLEAR_UNIONS) SANITIZER= \
 	        DYGRAPHS='$(abspath $(DYGRAPHS))' \
 	        $(if $(LIBRAFT),LIBRAFT=$(abspath $(LIBRAFT_INCLUDE))) LIBRAFT_A=$(abspath $(LIBRAFT_A)) \
 	        CPPFLAGS='$(if $(LIBRAFT),-isystem $(abspath $(LIBRAFT_INCLUDE))) $(filter -I%,$(MODULE_FLAGS))' \
@@ -278,7 +283,7 @@ $(BUILD)/lib/page/page.o: $(PAGE)
 # Preloaded into programs, so without sanitizers.
 $(BUILD)/torture/%.so: tests/torture/%.c | $(READY)
 	@mkdir -p $(@D)
-	$(call brief,CC)$(CC) -std=c11 -D_GNU_SOURCE -O2 $(WARNINGS) -shared -fPIC -o $@ $<
+	$(call brief,CC)$(CC) -std=c23 -D_GNU_SOURCE -O2 $(WARNINGS) $(CLEAR_UNIONS) -shared -fPIC -o $@ $<
 
 # Without the library, which generate does not need and load must not: it stands for other people's clients.
 $(BUILD)/bench/load: LDLIBS = -lcurl
@@ -296,19 +301,22 @@ DEBIAN_PRESENT = $(shell $(PKG_CONFIG) --exists libcurl 2>/dev/null && echo libc
 	$(if $(filter /usr/bin/% /bin/%,$(shell command -v $(PKG_CONFIG))),pkgconf) \
 	$(shell $(PKG_CONFIG) --exists msgpack-c 2>/dev/null && echo libmsgpack-dev) \
 	$(if $(wildcard /usr/bin/influx),influxdb-client)
-DEBIAN_BUILD = gcc g++ pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
+# clang takes the linker and the C++ library of gcc.
+DEBIAN_COMPILER = gcc g++ $(filter $(CLANG),$(CC))
+DEBIAN_CLANG = $(CLANG) lld-22 libclang-rt-22-dev
+DEBIAN_BUILD = $(DEBIAN_COMPILER) pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
 DEBIAN_CHECK = $(DEBIAN_BUILD) libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
 	python3 procps openssl python3-msgpack
 DEBIAN_ROOTFS = binutils ca-certificates curl influxdb influxdb-client less mawk procps wget
 # Only the last release, which the upgrade tests build, needs these.
 DEBIAN_RELEASES = libmicrohttpd-dev libgnutls28-dev libpcre2-dev
-DEBIAN_TEST = $(DEBIAN_CHECK) $(DEBIAN_RELEASES) ccache clang lld libclang-rt-dev python3-influxdb python3-pandas postgresql prometheus nginx-light \
+DEBIAN_TEST = $(DEBIAN_CHECK) $(DEBIAN_RELEASES) ccache $(DEBIAN_CLANG) python3-influxdb python3-pandas postgresql prometheus nginx-light \
 	collectd-core \
 	mosquitto mosquitto-clients strace iproute2 iptables chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS) \
 	$(DEBIAN_ROOTFS) buildah umoci bubblewrap iproute2 python3-yaml $(DEBIAN_COMPOSE)
 # Chromium depends on a session bus. apt's first choice brings the system bus, which cannot be disabled.
 DEBIAN_DBUS = $(if $(wildcard /usr/bin/dbus-daemon),,dbus-x11)
-DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy libcmocka-dev cppcheck shellcheck pyflakes3 \
+DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy-22 libcmocka-dev cppcheck shellcheck pyflakes3 \
 	mypy groff-base binutils git $(DEBIAN_NPM)
 DEBIAN_TORTURE = bindfs exfat-fuse exfatprogs e2fsprogs mount
 DEBIAN_BENCH = $(DEBIAN_TEST) victoria-metrics clickhouse-server
@@ -384,8 +392,8 @@ COVERAGE_BUILD = build-coverage
 COVERAGE_FLAGS = -fprofile-instr-generate -fcoverage-mapping -fprofile-update=atomic -mllvm -runtime-counter-relocation
 coverage:
 	@$(MAKE) --no-print-directory $(TEST_PACKAGES)
-	$(call need,clang lld libclang-rt-dev llvm)
-	@$(MAKE) --no-print-directory $(PARALLEL) BUILD=$(COVERAGE_BUILD) CC=clang OPTIMIZE=-O1 WARNINGS=-w \
+	$(call need,$(DEBIAN_CLANG) llvm-22)
+	@$(MAKE) --no-print-directory $(PARALLEL) BUILD=$(COVERAGE_BUILD) CC=$(CLANG) OPTIMIZE=-O1 WARNINGS=-w \
 	    CFLAGS='$(COVERAGE_FLAGS)' LDFLAGS='-fprofile-instr-generate -fuse-ld=lld' \
 	    all test-helpers $(UNIT_GOALS:%=$(COVERAGE_BUILD)/%)
 	@$(if $(SLOW),$(MAKE) --no-print-directory $(PARALLEL) $(WITH_CCACHE) $(SLOW_GOALS))
@@ -420,17 +428,17 @@ test-arm64:
 	@MAKEFLAGS= bash tests/arm64.sh $(DEBIAN_LIBRARIES) libcmocka-dev
 
 # ---- fuzzing: the library again, by clang with libFuzzer ----------------------------------------
-FUZZ_FLAGS = -std=c11 -O1 -gline-tables-only -ffp-contract=off -fsigned-char \
+FUZZ_FLAGS = -std=c23 -O1 -gline-tables-only -ffp-contract=off -fsigned-char \
 	-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -pthread -w
-FUZZ_LINK = clang -fsanitize=address,undefined -pthread $(if $(shell command -v ld.lld),-fuse-ld=lld)
+FUZZ_LINK = $(CLANG) -fsanitize=address,undefined -pthread -fuse-ld=lld
 
 $(FUZZ_BUILD)/%.o: %.c Makefile | $(READY)
 	@mkdir -p $(@D)
-	$(call brief,CC)$(CCACHE) clang $(CPPFLAGS) $(FUZZ_FLAGS) $(RELOCATABLE) -MMD -MP -c -o $@ $<
+	$(call brief,CC)$(CCACHE) $(CLANG) $(CPPFLAGS) $(FUZZ_FLAGS) $(RELOCATABLE) -MMD -MP -c -o $@ $<
 
 $(FUZZ_BUILD)/%.o: %.cc Makefile | $(READY)
 	@mkdir -p $(@D)
-	$(call brief,CC)$(CCACHE) clang $(CPPFLAGS) $(call for_cxx,$(FUZZ_FLAGS)) -fno-sanitize=vptr,function $(RELOCATABLE) -MMD -MP -c -o $@ $<
+	$(call brief,CC)$(CCACHE) $(CLANG) $(CPPFLAGS) $(call for_cxx,$(FUZZ_FLAGS)) -fno-sanitize=vptr,function $(RELOCATABLE) -MMD -MP -c -o $@ $<
 
 $(FUZZ_BUILD)/lib/page/page.o: $(PAGE)
 

@@ -32,19 +32,29 @@ suggest_packages() {
     fi
 }
 
+# First of all, as an older compiler does not know the flags.
+compiler=${COMPILE%% -std=*}
+case $(COMPILE=$compiler && expand '__clang_major__ __GNUC__') in
+'' | '__clang_major__ 1'[6-9] | '__clang_major__ '[2-9][0-9] | 2[2-9]\ * | [3-9][0-9]\ *) ;;
+*)
+    echo "tsmkit needs GCC 16 or clang 22, but '$compiler' is older: name another by make CC=..." >&2
+    exit 1
+    ;;
+esac
+
 case $(expand __SIZEOF_POINTER__) in
 8) ;;
 '')
-    complain "tsmkit needs a C compiler: '${COMPILE%% -std=*}' does not work"
+    complain "tsmkit needs a C compiler: '$compiler' does not work"
     suggest_packages "$@"
     ;;
-*) complain "tsmkit needs a 64-bit system: '${COMPILE%% -std=*}' builds 32-bit programs" ;;
+*) complain "tsmkit needs a 64-bit system: '$compiler' builds 32-bit programs" ;;
 esac
 [ $failed = 0 ] || exit 1
 
-if ! eval "${COMPILE%% -std=*}" -std=c++17 -include string_view -E -x c++ /dev/null \
+if ! eval "$compiler" -std=c++23 -include string_view -E -x c++ /dev/null \
     >/dev/null 2>&1; then
-    complain "tsmkit needs g++ for RE2: '${COMPILE%% -std=*}' cannot compile C++17"
+    complain "tsmkit needs g++ for RE2: '$compiler' cannot compile C++23"
     suggest_packages "$@"
 fi
 

@@ -10,15 +10,15 @@ mkdir "$profiles"
 # All processes of a program count in one mapped file (%m, %c), so a killed process loses nothing.
 status=0
 LLVM_PROFILE_FILE=$profiles/%m%c.profraw bash tests/run.sh "$@" || status=$?
-llvm-profdata merge -sparse -o "$profiles/all" "$profiles"/*.profraw
+llvm-profdata-22 merge -sparse -o "$profiles/all" "$profiles"/*.profraw
 
 sources=(-instr-profile="$profiles/all" -compilation-dir="$PWD" "$BUILD/tsm-raftd")
 for program in "$BUILD"/tsm-*; do
     sources+=(-object "$program")
 done
-llvm-cov show -output-dir="$BUILD/lines" "${sources[@]}"
+llvm-cov-22 show -output-dir="$BUILD/lines" "${sources[@]}"
 printf '\n%-24s %7s %8s %8s\n' folder lines 'not run' covered
-llvm-cov export -format=lcov -summary-only "${sources[@]}" | awk -v root="SF:$PWD/" '
+llvm-cov-22 export -format=lcov -summary-only "${sources[@]}" | awk -v root="SF:$PWD/" '
     /^SF:/ { folder = index($0, root) == 1 ? substr($0, length(root) + 1) : ""
         sub("/[^/]*$", "", folder) }
     folder !~ /^(lib|cmd)\// { next }

@@ -98,7 +98,7 @@ make_words() {
 }
 
 preprocessor_flags() {
-    make_words "-std=c11 \$(CPPFLAGS) -Itests/unit -Itests/torture -Itests/fuzz"
+    make_words "-std=c23 \$(CPPFLAGS) -Itests/unit -Itests/torture -Itests/fuzz"
 }
 
 # each_c_file CONFIGURATION LINTER ARGUMENT…: runs it for each of `files`, in the place of {},
@@ -111,30 +111,31 @@ each_c_file() {
     printf '%s\0' "${files[@]}" | xargs -0 -P "$(nproc)" -I{} bash tests/lint_cache.sh {} "${@:2}"
 }
 
-# npm_tool PACKAGE@VERSION PROGRAM ARGUMENT…: installs it in $BUILD at first use, and runs it.
+# npm_tool PROGRAM ARGUMENT…: runs one of tests/package.json, which is installed in $BUILD first.
 # Debian's packages of these tools can conflict with a Node.js from elsewhere.
 npm_tool() {
-    local package=$1 folder=$BUILD/linters/$1
-    local program=$folder/node_modules/.bin/$2
-    shift 2
-    [ -x "$program" ] || npm install --no-audit --no-fund --ignore-scripts --loglevel error \
-        --prefix "$folder" "$package" >/dev/null || return 1
-    "$program" "$@"
+    local folder=$BUILD/linters
+    mkdir -p "$folder" || return
+    (flock 9 && { cmp -s tests/package.json "$folder/installed" ||
+        { cp tests/package.json "$folder" &&
+            npm install --no-audit --no-fund --ignore-scripts --loglevel error --prefix "$folder" &&
+            cp tests/package.json "$folder/installed"; }; }) >/dev/null 9<tests/package.json || return 1
+    NODE_PATH=$folder/node_modules "$folder/node_modules/.bin/$1" "${@:2}"
 }
 
 c_lint() {
     local flags
     new_files c
     mapfile -t flags < <(preprocessor_flags)
-    each_c_file .clang-tidy clang-tidy --quiet {} -- -fno-caret-diagnostics "${flags[@]}"
+    each_c_file .clang-tidy clang-tidy-22 --quiet {} -- -fno-caret-diagnostics "${flags[@]}"
 }
 
 # Without the cache, which reads only C.
 cxx_lint() {
     local flags
     new_files c++
-    mapfile -t flags < <(make_words "-std=c++17 -fno-exceptions \$(CPPFLAGS)")
-    clang-tidy --quiet "${files[@]}" -- -fno-caret-diagnostics "${flags[@]}"
+    mapfile -t flags < <(make_words "-std=c++23 -fno-exceptions \$(CPPFLAGS)")
+    clang-tidy-22 --quiet "${files[@]}" -- -fno-caret-diagnostics "${flags[@]}"
 }
 
 python_lint() {
@@ -161,15 +162,15 @@ python_types() {
 
 javascript_lint() {
     new_files node
-    npm_tool eslint@8.57.1 eslint --no-eslintrc -c tests/eslint.yaml --max-warnings 0 "${files[@]}"
+    npm_tool eslint -c tests/eslint.config.cjs --max-warnings 0 "${files[@]}"
 }
 
 # tsc also reports on the older modules that a new one imports; those findings do not count.
 javascript_types() {
     local out old
     new_files node ':!tests'
-    out=$(npm_tool typescript@5.6.3 tsc --allowJs --checkJs --noEmit --strict --skipLibCheck \
-        --target es2022 --module es2022 --moduleResolution bundler "${files[@]}" 2>&1) && return
+    out=$(npm_tool tsc --allowJs --checkJs --noEmit --strict --skipLibCheck \
+        --target esnext --module esnext --moduleResolution bundler "${files[@]}" 2>&1) && return
     old=$(git ls-files '*js' | grep -vFx "${files[@]/#/-e}" | sed 's/$/(/')
     grep -v '^ ' <<<"${out:-tsc failed}" | grep -vFf <(printf %s "$old") | none
 }

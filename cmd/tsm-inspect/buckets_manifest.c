@@ -1,6 +1,7 @@
 /* tsm-inspect/buckets_manifest.c: a bucket and its shard groups, from JSON. */
 #include "tsm-inspect/buckets_manifest.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 #include "base/time.h"
@@ -29,7 +30,7 @@ static bool read_time(const json_t *object, const char *name, int64_t *t)
     int64_t seconds, nanos;
     if (!tsm_parse_instant(NULL, tsm_str_of(text_of(object, name)), &seconds, &nanos))
         return false;
-    if (__builtin_mul_overflow(seconds, TSM_SEC, t) || __builtin_add_overflow(*t, nanos, t))
+    if (ckd_mul(t, seconds, TSM_SEC) || ckd_add(t, *t, nanos))
         *t = seconds < 0 ? INT64_MIN : INT64_MAX;
     return true;
 }

@@ -47,7 +47,7 @@ enum { HISTORY_LINES = 1000, MARK_LENGTH = sizeof PASTE_END - 1, PASTE_GAP_MS = 
 
 struct tsm_line_editor {
     /* The functions come first, as load() fills the struct from its start. */
-#define X(name) __typeof__(name) *name; /* NOLINT(bugprone-macro-parentheses): a declaration */
+#define X(name) typeof(name) *name; /* NOLINT(bugprone-macro-parentheses): a declaration */
     FUNCTIONS(X)
 #undef X
     EditLine *line; /* NULL: without libedit */
@@ -138,7 +138,7 @@ static bool is_pasting(struct tsm_line_editor *e)
 /* ---- what libedit calls ---------------------------------------------------------------------- */
 
 /* libedit gives its callbacks no context: the editor that reads on this thread. */
-static _Thread_local struct tsm_line_editor *reading;
+static thread_local struct tsm_line_editor *reading;
 
 static char *give_prompt(EditLine *line)
 {

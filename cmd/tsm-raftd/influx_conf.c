@@ -2,6 +2,7 @@
 #include "influx_conf.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -68,8 +69,8 @@ static bool add_term(const char **text, int64_t *sum)
     while (places)
         part = (part + (fraction[--places] - '0') * unit) / 10;
     errno = 0;
-    return !__builtin_mul_overflow(strtoll(p, NULL, 10), unit, &v) && !errno &&
-           !__builtin_add_overflow(v, part, &v) && !__builtin_add_overflow(*sum, v, sum);
+    return !ckd_mul(&v, strtoll(p, NULL, 10), unit) && !errno && !ckd_add(&v, v, part) &&
+           !ckd_add(sum, *sum, v);
 }
 
 static bool parse_duration(const char *text, int64_t *v)

@@ -338,7 +338,7 @@ static const struct tsm_option options[] = {
     TSM_OPT_QUIET(&opt.common),
 };
 
-_Static_assert(sizeof options / sizeof *options <= TSM_OPTIONS_MAX, "too many options");
+static_assert(sizeof options / sizeof *options <= TSM_OPTIONS_MAX, "too many options");
 
 /* What a running daemon takes from its configuration when it gets SIGHUP. */
 static const char reloaded[] =

@@ -2,8 +2,6 @@
 #ifndef TSM_NET_API_AUTH_H
 #define TSM_NET_API_AUTH_H
 
-#include <stdbool.h>
-
 struct tsm_request;
 
 /* For struct tsm_application.log_in: slow if a password has to be hashed, or other nodes asked. */

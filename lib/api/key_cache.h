@@ -9,7 +9,6 @@
 #define TSM_NET_API_KEY_CACHE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { TSM_KEY_SLOTS = 1 << 20 };

@@ -5,6 +5,7 @@
 #include "api/otlp.h"
 
 #include <math.h>
+#include <stdckdint.h>
 
 #include "base/bytes.h"
 #include "base/map.h"
@@ -276,7 +277,7 @@ static bool add_field(struct tsm_field *f, const struct tsm_field *earlier)
     if (tsm_str_eq(f->name, START))
         f->value.i = f->value.i < earlier->value.i ? f->value.i : earlier->value.i;
     else if (f->type == TSM_INTEGER)
-        return !__builtin_add_overflow(f->value.i, earlier->value.i, &f->value.i);
+        return !ckd_add(&f->value.i, f->value.i, earlier->value.i);
     else if (tsm_str_eq(f->name, TSM_STR("min")))
         f->value.f = fmin(f->value.f, earlier->value.f);
     else if (tsm_str_eq(f->name, TSM_STR("max")))

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <math.h>
 #include <snappy-c.h>
+#include <stdckdint.h>
 #include <strings.h>
 
 #include "base/account.h"
@@ -272,8 +273,7 @@ static void add_sample(struct writing *w, const struct tsm_pb_field *f)
         drop(w, 1, "malformed sample");
     } else if (!isfinite(s.value.f)) {
         w->dropped->not_finite++;
-    } else if (__builtin_mul_overflow(s.ms, (int64_t)TSM_MSEC, &t) || t < TSM_TIME_MIN ||
-               t > TSM_TIME_MAX) {
+    } else if (ckd_mul(&t, s.ms, (int64_t)TSM_MSEC) || t < TSM_TIME_MIN || t > TSM_TIME_MAX) {
         drop(w, 1, "time outside range");
     } else {
         tsm_maker_field(&w->d, (struct tsm_field){FIELD, TSM_FLOAT, {.f = s.value.f}});
@@ -393,7 +393,7 @@ static void put_condition(struct tsm_buf *out, const struct matcher *m)
 static int64_t clamp_time(uint64_t ms)
 {
     int64_t t;
-    if (__builtin_mul_overflow((int64_t)ms, (int64_t)TSM_MSEC, &t))
+    if (ckd_mul(&t, (int64_t)ms, (int64_t)TSM_MSEC))
         return (int64_t)ms < 0 ? TSM_TIME_MIN : TSM_TIME_MAX;
     return t < TSM_TIME_MIN ? TSM_TIME_MIN : t > TSM_TIME_MAX ? TSM_TIME_MAX : t;
 }

@@ -2,8 +2,6 @@
 #ifndef TSM_NET_API_REQUEST_TRACKER_H
 #define TSM_NET_API_REQUEST_TRACKER_H
 
-#include <stdbool.h>
-
 struct tsm_request;
 struct tsm_request_tracker;
 

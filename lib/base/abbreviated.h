@@ -5,7 +5,6 @@
 #ifndef TSM_BASE_ABBREVIATED_H
 #define TSM_BASE_ABBREVIATED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/str.h"

@@ -3,10 +3,11 @@
 #include "base/account.h"
 
 #include <limits.h>
+#include <stdckdint.h>
 
 #include "base/banned.h"
 
-_Thread_local struct tsm_account_thread tsm_account_thread;
+thread_local struct tsm_account_thread tsm_account_thread;
 
 void tsm_account_init(struct tsm_account *a, struct tsm_account *parent, size_t limit)
 {
@@ -173,5 +174,5 @@ int tsm_account_fits(size_t bytes, struct tsm_err *err)
 int tsm_account_fits_array(uint64_t n, size_t size, struct tsm_err *err)
 {
     size_t bytes;
-    return tsm_account_fits(__builtin_mul_overflow(n, size, &bytes) ? SIZE_MAX : bytes, err);
+    return tsm_account_fits(ckd_mul(&bytes, n, size) ? SIZE_MAX : bytes, err);
 }

@@ -23,7 +23,6 @@
 #define TSM_BASE_ACCOUNT_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -90,7 +89,7 @@ struct tsm_account_thread {
     struct tsm_account *account;
     long long balance;
 };
-extern _Thread_local struct tsm_account_thread tsm_account_thread;
+extern thread_local struct tsm_account_thread tsm_account_thread;
 enum { TSM_ACCOUNT_STEP = 64 << 10 };
 void tsm_account_settle(void); /* adds it to the account */
 

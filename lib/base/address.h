@@ -3,8 +3,6 @@
 #ifndef TSM_BASE_ADDRESS_H
 #define TSM_BASE_ADDRESS_H
 
-#include <stdbool.h>
-
 struct tsm_address {
     char host[256]; /* without brackets; may be empty */
     unsigned port;  /* 0 to 65535 */

@@ -2,6 +2,7 @@
 #include "base/alloc.h"
 
 #include <malloc.h>
+#include <stdckdint.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +12,7 @@
 #include "base/account.h"
 #include "base/banned.h"
 
-_Noreturn static void out_of_memory(size_t size)
+[[noreturn]] static void out_of_memory(size_t size)
 {
     fprintf(stderr, "tsmkit: out of memory: cannot allocate %zu bytes\n", size);
     _exit(1);
@@ -64,7 +65,7 @@ void *tsm_realloc(void *p, size_t size)
 void *tsm_realloc_array(void *p, size_t count, size_t size)
 {
     size_t bytes;
-    if (__builtin_mul_overflow(count, size, &bytes))
+    if (ckd_mul(&bytes, count, size))
         out_of_memory(SIZE_MAX);
     return tsm_realloc(p, bytes);
 }

@@ -19,7 +19,7 @@ struct tsm_arena_chunk {
     size_t used;
     size_t size;
     void *taken; /* what tsm_arena_take() did not copy */
-    _Alignas(16) uint8_t data[];
+    alignas(16) uint8_t data[];
 };
 
 static struct tsm_arena_chunk *new_chunk(struct tsm_arena *a, size_t size)

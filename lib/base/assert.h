@@ -12,6 +12,6 @@
 
 /* Prints the place and aborts. The message is also appended to the file $TSM_TEST_ASSERTIONS, by
  * which the test runner notices it in a process that was expected to fail or to be killed. */
-_Noreturn void tsm_assertion_failed(const char *file, int line, const char *condition);
+[[noreturn]] void tsm_assertion_failed(const char *file, int line, const char *condition);
 
 #endif

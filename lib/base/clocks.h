@@ -3,7 +3,6 @@
 #define TSM_BASE_CLOCKS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct tsm_clock_reading {

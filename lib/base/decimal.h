@@ -5,7 +5,6 @@
 #ifndef TSM_BASE_DECIMAL_H
 #define TSM_BASE_DECIMAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct tsm_decimal {

@@ -10,8 +10,6 @@
 #ifndef TSM_BASE_ERR_H
 #define TSM_BASE_ERR_H
 
-#include <stdbool.h>
-
 enum tsm_code {
     TSM_OK = 0,
     TSM_EIO = -1,

@@ -9,7 +9,6 @@
 #include "base/exact.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/lanes.h"

@@ -10,7 +10,6 @@
 #ifndef TSM_BASE_GROUP_ID_H
 #define TSM_BASE_GROUP_ID_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 static inline unsigned tsm_group_epoch(uint64_t id)

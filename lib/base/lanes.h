@@ -7,7 +7,6 @@
 #ifndef TSM_BASE_LANES_H
 #define TSM_BASE_LANES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #ifdef __x86_64__

@@ -3,6 +3,7 @@
 
 #include <locale.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,7 +33,7 @@ bool tsm_parse_uint(struct tsm_str s, uint64_t *v)
     }
     for (; i < s.n; i++) {
         unsigned digit = (unsigned char)(s.p[i] - '0');
-        if (digit > 9 || __builtin_mul_overflow(x, 10, &x) || __builtin_add_overflow(x, digit, &x))
+        if (digit > 9 || ckd_mul(&x, x, 10) || ckd_add(&x, x, digit))
             return false;
     }
     *v = x;

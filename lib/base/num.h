@@ -8,7 +8,6 @@
 #ifndef TSM_BASE_NUM_H
 #define TSM_BASE_NUM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/str.h"

@@ -2,7 +2,6 @@
 #include "base/parallel.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 
 #include "base/account.h"
 #include "base/alloc.h"

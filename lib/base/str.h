@@ -3,7 +3,6 @@
 #ifndef TSM_BASE_STR_H
 #define TSM_BASE_STR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 

@@ -6,6 +6,7 @@
  */
 #include "base/time.h"
 
+#include <stdckdint.h>
 #include <time.h>
 
 #include "base/num.h"
@@ -293,8 +294,7 @@ bool tsm_parse_time_in(const struct tsm_zone *zone, struct tsm_str s, int64_t *t
         whole++;
         nanos -= TSM_SEC;
     }
-    return !__builtin_mul_overflow(whole, TSM_SEC, &whole) &&
-           !__builtin_add_overflow(whole, nanos, t);
+    return !ckd_mul(&whole, whole, TSM_SEC) && !ckd_add(t, whole, nanos);
 }
 
 int64_t tsm_time_truncate(int64_t t, int64_t d)
@@ -340,11 +340,10 @@ bool tsm_parse_duration(struct tsm_str s, int64_t *d)
         if (!is_digit(&c, 0))
             return false;
         while (is_digit(&c, 0))
-            if (__builtin_mul_overflow(n, 10, &n) || __builtin_add_overflow(n, *c.p++ - '0', &n))
+            if (ckd_mul(&n, n, 10) || ckd_add(&n, n, *c.p++ - '0'))
                 return false;
         int64_t unit = take_unit(&c);
-        if (unit == 0 || __builtin_mul_overflow(n, unit, &n) ||
-            __builtin_add_overflow(sum, n, &sum))
+        if (unit == 0 || ckd_mul(&n, n, unit) || ckd_add(&sum, sum, n))
             return false;
     }
     *d = negative ? -sum : sum;

@@ -5,7 +5,6 @@
 #ifndef TSM_BASE_TIME_H
 #define TSM_BASE_TIME_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

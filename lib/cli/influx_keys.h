@@ -2,7 +2,6 @@
 #ifndef TSM_CLI_INFLUX_KEYS_H
 #define TSM_CLI_INFLUX_KEYS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/arena.h"

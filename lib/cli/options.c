@@ -145,7 +145,7 @@ static void print_table(const struct tsm_program *p)
     printf("help\th\t-\t-\nversion\tV\t-\t-\n");
 }
 
-_Noreturn static void finish_stdout(const struct tsm_program *p)
+[[noreturn]] static void finish_stdout(const struct tsm_program *p)
 {
     if (fflush(stdout) != 0 || ferror(stdout) || fclose(stdout) != 0) {
         tsm_complain(p, "write standard output: %m");
@@ -242,8 +242,8 @@ static int wrong_argument(const struct tsm_program *p, int c, char *const *argv,
 }
 
 /* The command may follow, so the remaining arguments are read, but not checked. */
-_Noreturn static void give_help(const struct tsm_program *p, int argc, char **argv,
-                                const struct getopt_tables *t, bool brief)
+[[noreturn]] static void give_help(const struct tsm_program *p, int argc, char **argv,
+                                   const struct getopt_tables *t, bool brief)
 {
     for (int c; (c = getopt_long(argc, argv, (const char *)t->letters.data, t->longs, NULL)) != -1;)
         if (c >= OPT_FIRST && c - OPT_FIRST < TSM_OPTIONS_MAX)

@@ -7,7 +7,6 @@
 #define TSM_CLI_OPTIONS_H
 
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef TSM_CLI_PROGRESS_H
 #define TSM_CLI_PROGRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

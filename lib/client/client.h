@@ -16,7 +16,6 @@
 #define TSM_NET_CLIENT_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -9,6 +9,8 @@
  * and meanwhile this node answers no requests. After any other failure nothing is applied any more,
  * and the log keeps it all. docs/design/replication.md lists the errors.
  */
+#include <stdckdint.h>
+
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/time.h"
@@ -156,7 +158,7 @@ static int write_in_window(struct tsm_data_node *n, const struct tsm_raft_entry 
     if (rc != TSM_OK)
         return rc;
     struct tsm_write_limits limits = tsm_engine_limits(n->engine, policy);
-    if (limits.future > 0 && __builtin_add_overflow(limits.future, entry->doubt, &limits.future))
+    if (limits.future > 0 && ckd_add(&limits.future, limits.future, entry->doubt))
         limits.future = 0;
     tsm_engine_override_limits(n->engine, &limits);
     return tsm_engine_write_to(n->engine, policy, entry->now - entry->doubt, points, on_reject, w,

@@ -5,6 +5,8 @@
  * write is answered when its last part has been applied. `left` counts one part more while parts
  * are still being proposed, so that the write stays in place until then.
  */
+#include <stdckdint.h>
+
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/time.h"
@@ -120,8 +122,7 @@ static void part_done(struct tsm_write *w, int code, const char *message)
 static int64_t latest_time(struct tsm_data_node *n)
 {
     int64_t latest;
-    return n->future_limit <= 0 ||
-                   __builtin_add_overflow(tsm_node_time(n).latest, n->future_limit, &latest)
+    return n->future_limit <= 0 || ckd_add(&latest, tsm_node_time(n).latest, n->future_limit)
                ? INT64_MAX
                : latest;
 }

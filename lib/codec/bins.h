@@ -12,8 +12,6 @@
 #ifndef TSM_CODEC_BINS_H
 #define TSM_CODEC_BINS_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "codec/varints.h"
 

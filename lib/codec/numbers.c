@@ -1,6 +1,8 @@
 /* codec/numbers.c: choosing what to predict a value by. */
 #include "codec/numbers.h"
 
+#include <stdckdint.h>
+
 #include "codec/bins.h"
 #include "codec/scratch.h"
 #include "base/banned.h"
@@ -119,7 +121,7 @@ static struct divisor common_divisor(const uint64_t *v, size_t n, uint64_t min, 
     struct divisor d = divisor_of(range);
     for (size_t i = 0; i < n && d.value > 1; i++) {
         uint64_t x = v[i] - min, product;
-        if (!__builtin_mul_overflow(divide(x, &d), d.value, &product) && product == x)
+        if (!ckd_mul(&product, divide(x, &d), d.value) && product == x)
             continue;
         uint64_t a = d.value;
         while (x) {

@@ -1,6 +1,8 @@
 /* codec/time.c: timestamps of a block. */
 #include "codec/time.h"
 
+#include <stdckdint.h>
+
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/power10.h"
@@ -123,13 +125,13 @@ static int read_rle(const uint8_t *p, size_t len, struct rle *r, struct tsm_err 
     used = tsm_get_uvarint(p + at, len - at, &r->n);
     if (!used || at + used != len)
         return tsm_err_set(err, TSM_ECORRUPT, "timestamps: bad length of a run");
-    if (__builtin_mul_overflow(r->step, tsm_power10[p[0] & 15], &r->step))
+    if (ckd_mul(&r->step, r->step, tsm_power10[p[0] & 15]))
         return tsm_err_set(err, TSM_ECORRUPT, "timestamps: delta of a run exceeds 64 bits");
     if (r->n == 0 || r->n > TSM_BLOCK_MAX_POINTS)
         return tsm_err_set(err, TSM_ECORRUPT, "timestamps: run of %llu", (unsigned long long)r->n);
     /* The whole run is in order when its length in time fits what is left above the first one. */
     uint64_t span;
-    if (r->n > 1 && (r->step == 0 || __builtin_mul_overflow(r->step, r->n - 1, &span) ||
+    if (r->n > 1 && (r->step == 0 || ckd_mul(&span, r->step, r->n - 1) ||
                      span > (uint64_t)INT64_MAX - r->first))
         return tsm_err_set(err, TSM_ECORRUPT, "timestamps: not in ascending order");
     return TSM_OK;

@@ -4,7 +4,6 @@
 #ifndef TSM_CODEC_VALUES_H
 #define TSM_CODEC_VALUES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

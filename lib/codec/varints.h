@@ -2,8 +2,6 @@
 #ifndef TSM_CODEC_VARINTS_H
 #define TSM_CODEC_VARINTS_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/bytes.h"
 

@@ -235,7 +235,7 @@ INLINE size_t step_at(size_t i, size_t step, size_t n)
 INLINE size_t find_largest(bool floats, const void *v, size_t n, uint64_t flip)
 {
     enum { CHAINS = 4, STEP = CHAINS * TSM_LANES }; /* they hide how long a comparison takes */
-    _Static_assert((int)STEP <= (int)TSM_VECTOR_LEAST, "a step is within the values");
+    static_assert((int)STEP <= (int)TSM_VECTOR_LEAST, "a step is within the values");
     tsm_words best[CHAINS];
 #pragma GCC unroll 4
     for (size_t k = 0; k < CHAINS; k++)

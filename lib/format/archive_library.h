@@ -45,7 +45,7 @@
     X(write_set_format_gnutar)
 
 struct tsm_archive {
-#define X(name) __typeof__(archive_##name) *name;
+#define X(name) typeof(archive_##name) *name;
     TSM_ARCHIVE_FUNCTIONS(X)
 #undef X
 };

@@ -79,8 +79,8 @@ static uint64_t *note(struct notes *n, struct tsm_str text, size_t most, bool *k
 static uint64_t *add_text(struct tsm_dense_writer *w, enum tsm_dense_table table,
                           struct tsm_str text)
 {
-    _Static_assert((int)TSM_WORD_AT == TSM_SERIES_AT && (int)TSM_WORD_SIZE == TSM_SERIES_SIZE,
-                   "both tables begin alike");
+    static_assert((int)TSM_WORD_AT == TSM_SERIES_AT && (int)TSM_WORD_SIZE == TSM_SERIES_SIZE,
+                  "both tables begin alike");
     uint64_t *row = tsm_table_add(&w->tables[table], &w->index);
     row[TSM_WORD_AT] = w->index.size;
     row[TSM_WORD_SIZE] = text.n;

@@ -28,7 +28,7 @@ struct tsm_key_slot {
     uint32_t step;
 };
 
-_Static_assert(TSM_KEY_MAX <= UINT16_MAX, "a slot holds the size of a key");
+static_assert(TSM_KEY_MAX <= UINT16_MAX, "a slot holds the size of a key");
 
 /* ---- packing ---- */
 

@@ -8,6 +8,7 @@
 #include "format/line.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 
 #include "base/account.h"
 #include "base/alloc.h"
@@ -299,7 +300,7 @@ static inline const char *fast_time(const char *p, const char *end, int64_t unit
     if (n == 0 || n > 19 || m > INT64_MAX)
         return NULL;
     int64_t v = negative ? -(int64_t)m : (int64_t)m;
-    if (unit != 1 && __builtin_mul_overflow(v, unit, &v))
+    if (unit != 1 && ckd_mul(&v, v, unit))
         return NULL;
     if (v < TSM_TIME_MIN || v > TSM_TIME_MAX)
         return NULL;

@@ -7,6 +7,7 @@
 #include "format/line_exact.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <strings.h>
 
 #include "base/alloc.h"
@@ -357,7 +358,7 @@ static bool parse_timestamp(struct tsm_str line, size_t i, const struct tsm_line
                                                           : "\": value out of range");
         return false;
     }
-    if (__builtin_mul_overflow(*t, opt->unit, t) || *t < TSM_TIME_MIN || *t > TSM_TIME_MAX) {
+    if (ckd_mul(t, *t, opt->unit) || *t < TSM_TIME_MIN || *t > TSM_TIME_MAX) {
         tsm_buf_printf(cause, "time outside range %" PRId64 " - %" PRId64, (int64_t)TSM_TIME_MIN,
                        (int64_t)TSM_TIME_MAX);
         return false;

@@ -7,8 +7,6 @@
 #ifndef TSM_FORMAT_PAGES_H
 #define TSM_FORMAT_PAGES_H
 
-#include <stdbool.h>
-
 #include "format/spool.h"
 
 enum { TSM_PAGE_SIZE = 4096 };

@@ -13,7 +13,6 @@
 #ifndef TSM_FORMAT_SECTION_H
 #define TSM_FORMAT_SECTION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,7 @@
 enum { COUNT = 4, WORDS = 8, NWORDS = (TSM_SUMMARY_RECORD - WORDS) / 8 };
 
 /* The members behind n are words of 8 bytes. */
-_Static_assert(sizeof(struct tsm_summary) == 8 + 8 * NWORDS, "a record has all members");
+static_assert(sizeof(struct tsm_summary) == 8 + 8 * NWORDS, "a record has all members");
 
 __attribute__((flatten)) static uint32_t checksum(const uint8_t *record, uint64_t offset)
 {

@@ -36,7 +36,6 @@
 #ifndef TSM_FORMAT_TSM_FILE_H
 #define TSM_FORMAT_TSM_FILE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/str.h"

@@ -30,7 +30,6 @@
 #ifndef TSM_FORMAT_WAL_H
 #define TSM_FORMAT_WAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

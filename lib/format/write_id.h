@@ -8,7 +8,6 @@
 #ifndef TSM_FORMAT_WRITE_ID_H
 #define TSM_FORMAT_WRITE_ID_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/str.h"

@@ -2,8 +2,6 @@
 #ifndef TSM_NET_LISTEN_H
 #define TSM_NET_LISTEN_H
 
-#include <stdbool.h>
-
 #include "sys/fs.h"
 #include "sys/sockets.h"
 

@@ -6,7 +6,6 @@
 #ifndef TSM_NET_HTTP_STREAM_H
 #define TSM_NET_HTTP_STREAM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -9,7 +9,6 @@
 #define TSM_HTTP_TRANSPORT_H
 
 #include <openssl/bio.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -3,7 +3,6 @@
 #define TSM_HTTP_WAKEUPS_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 struct tsm_wakeups {
     pthread_mutex_t mutex;

@@ -8,7 +8,6 @@
 #ifndef TSM_NET_HTTP_WORKERS_H
 #define TSM_NET_HTTP_WORKERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

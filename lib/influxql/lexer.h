@@ -8,7 +8,6 @@
 #ifndef TSM_INFLUXQL_LEXER_H
 #define TSM_INFLUXQL_LEXER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/arena.h"

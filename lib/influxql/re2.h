@@ -5,7 +5,6 @@
 #ifndef TSM_INFLUXQL_RE2_H
 #define TSM_INFLUXQL_RE2_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct tsm_re2;

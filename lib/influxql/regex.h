@@ -8,8 +8,6 @@
 #ifndef TSM_INFLUXQL_REGEX_H
 #define TSM_INFLUXQL_REGEX_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "base/str.h"
 

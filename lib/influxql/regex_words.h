@@ -6,8 +6,6 @@
 #ifndef TSM_INFLUXQL_REGEX_WORDS_H
 #define TSM_INFLUXQL_REGEX_WORDS_H
 
-#include <stdbool.h>
-
 #include "base/str.h"
 
 struct tsm_regex_words;

@@ -1,19 +1,21 @@
 /* meta/expiry.c: the duration of a policy, and the days after a restore. */
 #include "meta/expiry.h"
 
+#include <stdckdint.h>
+
 #include "base/banned.h"
 
 int64_t tsm_rp_held_until(const struct tsm_rp *rp, int64_t t)
 {
     int64_t until;
     bool held = rp->restored && rp->duration > 0 && t <= rp->restored;
-    return held && !__builtin_add_overflow(rp->restored, TSM_GRACE, &until) ? until : INT64_MIN;
+    return held && !ckd_add(&until, rp->restored, TSM_GRACE) ? until : INT64_MIN;
 }
 
 bool tsm_group_has_expired(const struct tsm_rp *rp, const struct tsm_shard_group *g, int64_t now)
 {
     int64_t end;
-    return rp->duration > 0 && !__builtin_add_overflow(g->end, rp->duration, &end) && end < now &&
+    return rp->duration > 0 && !ckd_add(&end, g->end, rp->duration) && end < now &&
            tsm_rp_held_until(rp, g->start) < now;
 }
 

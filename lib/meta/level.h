@@ -7,7 +7,6 @@
 #ifndef TSM_META_LEVEL_H
 #define TSM_META_LEVEL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

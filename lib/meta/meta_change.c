@@ -6,6 +6,8 @@
  */
 #include "meta/meta_rules.h"
 
+#include <stdckdint.h>
+
 #include "base/sort.h"
 #include "base/time.h"
 #include "base/utf8.h"
@@ -474,7 +476,7 @@ static int64_t group_end(int64_t start, int64_t t, int64_t duration)
     int64_t end;
     if (start == INT64_MIN) /* perhaps cut off: count from t instead, which is in the first group */
         end = tsm_time_truncate(t + duration, duration);
-    else if (__builtin_add_overflow(start, duration, &end))
+    else if (ckd_add(&end, start, duration))
         return INT64_MAX;
     return end > TSM_TIME_MAX ? INT64_MAX : end;
 }

@@ -1,6 +1,8 @@
 /* meta/split_fields.c: most points have the measurement, shard and fields of the one before. */
 #include "meta/split_fields.h"
 
+#include <stdckdint.h>
+
 #include "base/alloc.h"
 #include "base/pack.h"
 #include "base/time.h"
@@ -12,7 +14,7 @@ void tsm_split_fields_shard(const struct tsm_rp *rp, int64_t t, int64_t *start, 
     *start = g ? g->start : tsm_time_truncate(t, rp->shard_group_duration);
     if (g)
         *end = g->end;
-    else if (__builtin_add_overflow(*start, rp->shard_group_duration, end))
+    else if (ckd_add(end, *start, rp->shard_group_duration))
         *end = INT64_MAX;
     tsm_rp_group_range(rp, t, start, end);
 }

@@ -16,7 +16,6 @@
 #define TSM_POOL_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -12,7 +12,6 @@
 #ifndef TSM_POOL_REMOTE_H
 #define TSM_POOL_REMOTE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -6,7 +6,6 @@
 #ifndef TSM_POOL_STORE_TOKEN_H
 #define TSM_POOL_STORE_TOKEN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

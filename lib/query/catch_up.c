@@ -1,6 +1,8 @@
 /* query/catch_up.c: the next run of a continuous query that may be behind. */
 #include "query/catch_up.h"
 
+#include <stdckdint.h>
+
 #include "base/time.h"
 
 #include "base/banned.h"
@@ -12,7 +14,7 @@ enum { WORSE_ROUNDS = 3, DOUBLINGS_MOST = 20 };
 static int64_t minus(int64_t a, int64_t b)
 {
     int64_t d;
-    return !__builtin_sub_overflow(a, b, &d) ? d : b > 0 ? INT64_MIN : INT64_MAX;
+    return !ckd_sub(&d, a, b) ? d : b > 0 ? INT64_MIN : INT64_MAX;
 }
 
 static int64_t later(int64_t a, int64_t b)

@@ -9,7 +9,6 @@
 #ifndef TSM_RAFT_LEGACY_SEGMENT_H
 #define TSM_RAFT_LEGACY_SEGMENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #define TSM_RAFT_LINK_H
 
 #include <openssl/ssl.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 

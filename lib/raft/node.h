@@ -17,7 +17,6 @@
 #ifndef TSM_RAFT_NODE_H
 #define TSM_RAFT_NODE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clocks.h"

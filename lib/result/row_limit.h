@@ -10,7 +10,6 @@
 #ifndef TSM_RESULT_ROW_LIMIT_H
 #define TSM_RESULT_ROW_LIMIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { TSM_LIMIT_PIECE = 10000 };

@@ -10,7 +10,7 @@ struct tsm_suspect {
     struct tsm_target *member; /* the node to notify; NULL for the daemon of `dir`, if one runs */
     /* If `member` is set, `call` is tsm_target_call(), and `name` is the member's name. The caller
      * supplies both, so that filter programs need not link libjwt. */
-    __typeof__(tsm_target_call) *call;
+    typeof(tsm_target_call) *call;
     const char *name;
     const char *dir;
     const atomic_bool *stop;                     /* a flag that cancels requests, or NULL */

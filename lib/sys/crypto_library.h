@@ -22,7 +22,7 @@
     X(HMAC)
 
 struct tsm_crypto {
-#define X(name) __typeof__(name) *name;
+#define X(name) typeof(name) *name;
     TSM_CRYPTO_FUNCTIONS(X)
 #undef X
 };

@@ -10,13 +10,13 @@
 
 /* Once in a file. All three are string literals: a word for the feature, what it is, and the name
  * of the library. */
-#define TSM_DLOPEN_NOTE(feature, description, soname)                                \
-    static const struct {                                                            \
-        uint32_t name_size, text_size, type;                                         \
-        char name[4];                                                                \
-        _Alignas(4) char text[sizeof TSM_DLOPEN_TEXT(feature, description, soname)]; \
-    } note __attribute__((used, section(".note.dlopen"))) = {                        \
-        4, sizeof TSM_DLOPEN_TEXT(feature, description, soname), 0x407c0c0a, "FDO",  \
+#define TSM_DLOPEN_NOTE(feature, description, soname)                               \
+    static const struct {                                                           \
+        uint32_t name_size, text_size, type;                                        \
+        char name[4];                                                               \
+        alignas(4) char text[sizeof TSM_DLOPEN_TEXT(feature, description, soname)]; \
+    } note __attribute__((used, section(".note.dlopen"))) = {                       \
+        4, sizeof TSM_DLOPEN_TEXT(feature, description, soname), 0x407c0c0a, "FDO", \
         TSM_DLOPEN_TEXT(feature, description, soname)}
 #define TSM_DLOPEN_TEXT(feature, description, soname)              \
     "[{\"feature\":\"" feature "\",\"description\":\"" description \

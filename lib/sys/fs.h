@@ -9,7 +9,6 @@
 #ifndef TSM_SYS_FS_H
 #define TSM_SYS_FS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -18,7 +18,7 @@ struct look {
     long preempted;
 };
 
-static _Thread_local struct look last;
+static thread_local struct look last;
 
 void tsm_give_way(void)
 {

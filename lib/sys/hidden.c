@@ -8,7 +8,7 @@
 #include "sys/place.h"
 #include "base/banned.h"
 
-_Thread_local bool tsm_hidden_are_shown;
+thread_local bool tsm_hidden_are_shown;
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct tsm_arena texts;
 static struct tsm_map paths;

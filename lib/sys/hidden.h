@@ -3,10 +3,8 @@
 #ifndef TSM_SYS_HIDDEN_H
 #define TSM_SYS_HIDDEN_H
 
-#include <stdbool.h>
-
 /* While a thread sets this, it sees all files. */
-extern _Thread_local bool tsm_hidden_are_shown;
+extern thread_local bool tsm_hidden_are_shown;
 
 void tsm_hidden_add(const char *path);
 void tsm_hidden_clear(void);

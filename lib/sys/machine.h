@@ -5,7 +5,6 @@
 #ifndef TSM_SYS_MACHINE_H
 #define TSM_SYS_MACHINE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What the cgroups of the process allow, in version 1 or 2: the least limit of its own group and of

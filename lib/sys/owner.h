@@ -2,7 +2,6 @@
 #ifndef TSM_SYS_OWNER_H
 #define TSM_SYS_OWNER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

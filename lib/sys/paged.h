@@ -5,7 +5,6 @@
 #ifndef TSM_SYS_PAGED_H
 #define TSM_SYS_PAGED_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

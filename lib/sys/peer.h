@@ -2,7 +2,6 @@
 #ifndef TSM_SYS_PEER_H
 #define TSM_SYS_PEER_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Finds the user who owns the other socket. False: the kernel does not tell, as when the peer has

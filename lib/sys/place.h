@@ -2,7 +2,6 @@
 #ifndef TSM_SYS_PLACE_H
 #define TSM_SYS_PLACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/arena.h"

@@ -99,7 +99,7 @@ static char *ranks(char *p, const struct place *at)
     return put_hundredths(put(p, "m,h=", at->series), " v=", at->line * prime % at->nlines);
 }
 
-static _Noreturn void usage(void)
+[[noreturn]] static void usage(void)
 {
     fputs("usage: aging fleet|home|pairs|ranks SERIES FROM TO STEP\n", stderr);
     exit(2);

@@ -14,7 +14,7 @@ from measure import Failed, run, settle
 from raftd import Raftd
 from results import BENCH, HERE, say
 
-DUCK_VERSION = "1.5.6-r.1"
+DUCK_VERSION = "2.0.1-r.2"
 
 
 def settle_influxd(server):

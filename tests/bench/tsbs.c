@@ -14,7 +14,6 @@
  */
 #include <inttypes.h>
 #include <math.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -479,7 +478,7 @@ static void run_trucks(struct generator *g)
 
 /* ---- the command ---- */
 
-static _Noreturn void usage(void)
+[[noreturn]] static void usage(void)
 {
     fputs("usage: tsbs cpu|cpu-csv|devops|iot DEVICES STEPS [SEED]\n", stderr);
     exit(2);

@@ -249,7 +249,7 @@ static void start(void)
 
 static void serve(enum mode mode, struct tsm_str input, struct tsm_buf *seen)
 {
-    run = (__typeof__(run)){.mode = mode, .random = tsm_hash(input), .input = input, .seen = seen};
+    run = (typeof(run)){.mode = mode, .random = tsm_hash(input), .input = input, .seen = seen};
     struct tsm_connection *c = tsm_connection_new(listener, NULL, -1, &(union tsm_http_peer){0});
     while (tsm_connection_run(c)) {
         if (mode == CUT_OFF && below(10) == 0)

@@ -5,6 +5,7 @@
  *   1  The rest is made into points of the type in the next three bits. They must come back.
  */
 #include <math.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -125,7 +126,7 @@ static void make_points(struct tsm_bytes in, struct tsm_values *c)
             tsm_values_add(
                 c, t,
                 how & EARLIER && c->n && c->type != TSM_STRING ? tsm_values_get(c, x % c->n) : v);
-            if (__builtin_add_overflow(t, step, &t))
+            if (ckd_add(&t, t, step))
                 return;
         }
     }

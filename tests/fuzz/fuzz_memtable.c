@@ -3,6 +3,7 @@
  * shifted times, so that blocks fill. Every value that was taken comes out again once, in order, on
  * its side of the frontier.
  */
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -104,8 +105,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         write_points(m, &points, shards, &counts);
         for (size_t i = 0; i < points.n; i++) {
             int64_t t;
-            if (!__builtin_add_overflow(points.points[i].time, shift, &t) && t > INT64_MIN + 2 &&
-                t < INT64_MAX)
+            if (!ckd_add(&t, points.points[i].time, shift) && t > INT64_MIN + 2 && t < INT64_MAX)
                 points.points[i].time = t;
         }
     }

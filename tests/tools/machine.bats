@@ -142,6 +142,13 @@ libraft() {
     [ "$output" = "tsmkit needs a 64-bit system: 'gcc -m32' builds 32-bit programs" ]
 }
 
+@test "an old compiler stops the build" {
+    printf '%s\n' '#!/bin/sh' 'exec gcc -w -U__GNUC__ -D__GNUC__=15 "$@"' >old-gcc
+    chmod +x old-gcc
+    run -2 build CC="$PWD/old-gcc"
+    [[ $output == "tsmkit needs GCC 16 or clang 22, but '$PWD/old-gcc' is older"* ]]
+}
+
 @test "a compiler without C++ stops the build" {
     printf '%s\n' '#!/bin/sh' 'case $* in *c++*) exit 1 ;; esac' 'exec gcc "$@"' >only-c
     chmod +x only-c

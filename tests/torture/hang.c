@@ -83,7 +83,7 @@ DIR *opendir(const char *path)
 int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints,
                 struct addrinfo **found)
 {
-    __typeof__(getaddrinfo) *real;
+    typeof(getaddrinfo) *real;
     *(void **)&real = dlsym(RTLD_NEXT, "getaddrinfo");
     if (!name || strchr(name, ':') || inet_pton(AF_INET, name, &(struct in_addr){0}) == 1 ||
         (hints && (hints->ai_flags & AI_NUMERICHOST)))

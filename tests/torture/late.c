@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static _Thread_local long skipped;
+static thread_local long skipped;
 
 DIR *opendir(const char *path)
 {
@@ -18,7 +18,7 @@ DIR *opendir(const char *path)
     const char *at = getenv("LATE_AT");
     if (at && strstr(path, at) && !atomic_flag_test_and_set(&stopped))
         raise(SIGSTOP);
-    return ((__typeof__(opendir) *)dlsym(RTLD_NEXT, "opendir"))(path);
+    return ((typeof(opendir) *)dlsym(RTLD_NEXT, "opendir"))(path);
 }
 
 int nanosleep(const struct timespec *duration, struct timespec *left)

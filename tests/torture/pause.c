@@ -20,7 +20,7 @@ static void *count(const char *name)
     return dlsym(RTLD_NEXT, name);
 }
 
-#define COUNTED(name) ((__typeof__(name) *)count(#name))
+#define COUNTED(name) ((typeof(name) *)count(#name))
 
 int rename(const char *from, const char *to)
 {

@@ -20,5 +20,5 @@ int connect(int fd, __CONST_SOCKADDR_ARG to, socklen_t size)
         if (bind(fd, (struct sockaddr *)&from, sizeof from) != 0)
             return -1;
     }
-    return ((__typeof__(connect) *)dlsym(RTLD_NEXT, "connect"))(fd, to, size);
+    return ((typeof(connect) *)dlsym(RTLD_NEXT, "connect"))(fd, to, size);
 }

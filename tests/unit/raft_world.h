@@ -16,7 +16,6 @@
 #ifndef RAFT_WORLD_H
 #define RAFT_WORLD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What a member does wrong, to see that it is noticed. */

@@ -6,7 +6,6 @@
 #define SERVED_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 #include "api/api.h"
 

@@ -2,7 +2,6 @@
 #ifndef TEST_SETTINGS_H
 #define TEST_SETTINGS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

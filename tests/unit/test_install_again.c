@@ -31,9 +31,9 @@ static int files_sent;
 static enum mishap { NONE, CUT, CHANGED } mishap; /* of each file on its way */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker's names */
-__typeof__(tsm_raft_ask) __wrap_tsm_raft_ask;
-__typeof__(tsm_raft_answer_write) __wrap_tsm_raft_answer_write;
-__typeof__(tsm_raft_check_room) __wrap_tsm_raft_check_room;
+typeof(tsm_raft_ask) __wrap_tsm_raft_ask;
+typeof(tsm_raft_answer_write) __wrap_tsm_raft_answer_write;
+typeof(tsm_raft_check_room) __wrap_tsm_raft_check_room;
 /* NOLINTEND(bugprone-reserved-identifier) */
 
 int __wrap_tsm_raft_check_room(struct tsm_raft_node *n, uint64_t bytes, struct tsm_err *err)

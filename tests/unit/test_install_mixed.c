@@ -75,8 +75,8 @@ static uint64_t used(void)
 }
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker's names */
-__typeof__(tsm_raft_ask) __wrap_tsm_raft_ask;
-__typeof__(tsm_raft_check_room) __wrap_tsm_raft_check_room;
+typeof(tsm_raft_ask) __wrap_tsm_raft_ask;
+typeof(tsm_raft_check_room) __wrap_tsm_raft_check_room;
 /* NOLINTEND(bugprone-reserved-identifier) */
 
 int __wrap_tsm_raft_check_room(struct tsm_raft_node *n, uint64_t bytes, struct tsm_err *err)

@@ -62,7 +62,7 @@ static struct world {
     atomic_long reads, compactions;
 } world;
 
-static _Thread_local uint64_t state_of_random;
+static thread_local uint64_t state_of_random;
 
 static int below(int n)
 {

@@ -422,9 +422,9 @@ static int count_columns(struct tsm_sink *s, const struct tsm_rows *rows, struct
 }
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
-__typeof__(tsm_series_field_seek) __real_tsm_series_field_seek, __wrap_tsm_series_field_seek;
-__typeof__(tsm_series_field_cells) __real_tsm_series_field_cells, __wrap_tsm_series_field_cells;
-__typeof__(tsm_select_run) __real_tsm_select_run, __wrap_tsm_select_run;
+typeof(tsm_series_field_seek) __real_tsm_series_field_seek, __wrap_tsm_series_field_seek;
+typeof(tsm_series_field_cells) __real_tsm_series_field_cells, __wrap_tsm_series_field_cells;
+typeof(tsm_select_run) __real_tsm_select_run, __wrap_tsm_select_run;
 
 int __wrap_tsm_series_field_seek(struct tsm_series_field *f, int64_t t, struct tsm_err *e)
 {

@@ -65,7 +65,7 @@ static void on_message(void *ctx, struct tsm_buf *message)
     struct tsm_raft_message m;
     assert_int_equal(tsm_raft_message_decode(message->data, message->len, &run, &m, NULL), TSM_OK);
     pthread_mutex_lock(&e->mutex);
-    static _Thread_local bool counted; /* Each connection has its own thread. */
+    static thread_local bool counted; /* Each connection has its own thread. */
     e->connections += !counted;
     counted = true;
     e->messages++;
@@ -268,8 +268,8 @@ static void a_connection_to_a_wrong_or_silent_node_is_made_anew(void **state)
 }
 
 /* The asking thread's reads fail at once, after `silence` on its clock. A minute is a timeout. */
-static _Thread_local int64_t silence, skipped;
-static _Thread_local unsigned failed_reads;
+static thread_local int64_t silence, skipped;
+static thread_local unsigned failed_reads;
 
 int64_t __real_tsm_monotonic(void), __wrap_tsm_monotonic(void);
 bool __real_tsm_link_read(SSL *ssl, uint8_t *p, size_t n),

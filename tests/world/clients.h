@@ -8,7 +8,6 @@
 #ifndef WORLD_CLIENTS_H
 #define WORLD_CLIENTS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

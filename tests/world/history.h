@@ -9,7 +9,6 @@
 #ifndef WORLD_HISTORY_H
 #define WORLD_HISTORY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

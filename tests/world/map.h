@@ -3,8 +3,6 @@
 #ifndef WORLD_MAP_H
 #define WORLD_MAP_H
 
-#include <stdbool.h>
-
 extern bool map_talks; /* prints what it does */
 
 /* DATABASE.MEASUREMENT, and the number of a group. False: it failed, and may be tried again. */

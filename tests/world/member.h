@@ -6,7 +6,6 @@
 #ifndef WORLD_MEMBER_H
 #define WORLD_MEMBER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -8,7 +8,6 @@
 #ifndef WORLD_NETWORK_H
 #define WORLD_NETWORK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,6 @@
 #ifndef WORLD_PROCESS_H
 #define WORLD_PROCESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct sim_process;

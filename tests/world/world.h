@@ -13,7 +13,6 @@
 #ifndef WORLD_WORLD_H
 #define WORLD_WORLD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What goes wrong in a way that must be noticed. */

@@ -95,7 +95,7 @@ static size_t collect(struct tsm_data_node *n, struct figure *f)
         {"raft", "changes_total", "statements that changed something",
          atomic_load(&n->counts.changes)},
     };
-    _Static_assert(sizeof all == FIGURES * sizeof *f, "FIGURES counts them");
+    static_assert(sizeof all == FIGURES * sizeof *f, "FIGURES counts them");
     memcpy(f, all, sizeof all);
     return FIGURES;
 }

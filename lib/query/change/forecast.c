@@ -1,6 +1,8 @@
 /* query/change/forecast.c: a shard expires when its end is older than the retention. */
 #include "query/change/forecast.h"
 
+#include <stdckdint.h>
+
 #include "base/time.h"
 #include "base/banned.h"
 
@@ -41,7 +43,7 @@ bool tsm_forecast_shard(const struct tsm_statement *st, int64_t now,
     if (!named || st->kind != TSM_STATEMENT_ALTER_RETENTION_POLICY)
         return named;
     int64_t end = time_of(&columns[TSM_SHARDS_END], row), was = time_of(&columns[EXPIRY], row), is;
-    if (d->duration <= 0 || __builtin_add_overflow(end, d->duration, &is))
+    if (d->duration <= 0 || ckd_add(&is, end, d->duration))
         return false;
     *when = is > now ? is : now;
     return is < was || was == end; /* SHOW SHARDS gives the end for an infinite retention. */

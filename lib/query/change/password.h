@@ -2,8 +2,6 @@
 #ifndef TSM_QUERY_PASSWORD_H
 #define TSM_QUERY_PASSWORD_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/err.h"
 

@@ -1,6 +1,8 @@
 /* query/change/removal.c: encodes and decodes removals. Adjacent spans share their series key. */
 #include "query/change/removal.h"
 
+#include <stdckdint.h>
+
 #include "base/pack.h"
 #include "format/line.h"
 #include "influxql/parser.h"
@@ -52,7 +54,7 @@ static size_t read_spans(struct tsm_unpacker u, struct tsm_str measurement,
             return 0;
         s.series = series.n ? series : s.series;
         s.first = (int64_t)first;
-        if (!s.series.n || __builtin_add_overflow(s.first, length, &s.last))
+        if (!s.series.n || ckd_add(&s.last, s.first, length))
             return 0;
         if (spans)
             spans[n] = s;

@@ -1,6 +1,8 @@
 /* query/change/row_list.c: times are stored as steps, in multiples of their common divisor. */
 #include "query/change/row_list.h"
 
+#include <stdckdint.h>
+
 #include "base/alloc.h"
 #include "base/pack.h"
 #include "base/sort.h"
@@ -84,7 +86,7 @@ static size_t read_times(struct tsm_unpacker *u, int64_t time, uint64_t unit, in
             return 0;
         if (!step)
             return n;
-        if (__builtin_add_overflow(time, step * unit, &time))
+        if (ckd_add(&time, time, step * unit))
             return 0;
     }
 }

@@ -9,7 +9,6 @@
 #define TSM_QUERY_CONTROL_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/account.h"

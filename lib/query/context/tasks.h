@@ -6,8 +6,6 @@
 #ifndef TSM_QUERY_TASKS_H
 #define TSM_QUERY_TASKS_H
 
-#include <stdbool.h>
-
 #include "query/context/control.h"
 
 struct tsm_tasks;

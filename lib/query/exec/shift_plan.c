@@ -1,6 +1,8 @@
 /* query/exec/shift_plan.c: pairs the shown intervals of shift() with stored ones. */
 #include "query/exec/shift_plan.h"
 
+#include <stdckdint.h>
+
 #include "base/account.h"
 #include "base/local_time.h"
 #include "base/wide.h"
@@ -126,7 +128,7 @@ static const char *fault_of(const struct tsm_compiled *c, const struct tsm_shift
     if (zone && c->calendar ? !tsm_str_eq(tsm_zone_name(zone), tsm_zone_name(c->calendar))
                             : zone != c->calendar)
         return "needs one time zone for its SELECT and the subqueries: put tz() beside it";
-    if (__builtin_sub_overflow(c->months.offset, step->nanoseconds, &offset))
+    if (ckd_sub(&offset, c->months.offset, step->nanoseconds))
         return "is too long";
     if (c->months.length || rows_of(c) != TSM_SHIFT_INTERVALS)
         return NULL;

@@ -93,7 +93,7 @@ static const uint8_t *join_nulls(struct run *r, const struct tsm_expr_program *p
 #define EACH(out, xv, yv, f)                                   \
     do {                                                       \
         if (y.constant && !x.constant) {                       \
-            const __typeof__(*(yv)) c_ = *(yv);                \
+            const typeof(*(yv)) c_ = *(yv);                    \
             for (size_t i_ = 0; i_ < n; i_++)                  \
                 (out)[i_] = f((xv)[i_], c_);                   \
         } else {                                               \

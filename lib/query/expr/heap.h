@@ -15,7 +15,6 @@
 #ifndef TSM_QUERY_HEAP_H
 #define TSM_QUERY_HEAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Moves items into a gap instead of exchanging pairs. The result is the same. */

@@ -5,7 +5,6 @@
 #include "query/expr/math.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -9,7 +9,6 @@
 #ifndef TSM_QUERY_MERGE_H
 #define TSM_QUERY_MERGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

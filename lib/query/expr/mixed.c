@@ -1,6 +1,8 @@
 /* query/expr/mixed.c: computes with 128 bits, which hold both signed and unsigned integers. */
 #include "query/expr/mixed.h"
 
+#include <stdckdint.h>
+
 #include "base/banned.h"
 
 #define TOO_LARGE "a result of integer fields is too large: cast them, as in x::float"
@@ -40,22 +42,22 @@ int tsm_mixed_apply(enum tsm_token op, const struct tsm_cells *x, const struct t
 
 #define EACH(overflows, a, b, to)                                                        \
     for (size_t i = 0, xi = 0, yi = 0; i < n; i++, xi += !x.constant, yi += !y.constant) \
-        if (overflows((a)[xi], (b)[yi], (to) + i) && !(nulls && nulls[i]))               \
+        if (overflows((to) + i, (a)[xi], (b)[yi]) && !(nulls && nulls[i]))               \
     return tsm_err_set(err, TSM_EQUERY, TOO_LARGE)
 
 int tsm_checked_apply(enum tsm_token op, struct tsm_cells x, struct tsm_cells y, size_t n,
                       void *out, const uint8_t *nulls, struct tsm_err *err)
 {
     if (x.type == TSM_UNSIGNED && op == TSM_TOK_MUL) {
-        EACH(__builtin_mul_overflow, x.v.u, y.v.u, (uint64_t *)out);
+        EACH(ckd_mul, x.v.u, y.v.u, (uint64_t *)out);
     } else if (x.type == TSM_UNSIGNED) { /* differences are signed */
-        EACH(__builtin_add_overflow, x.v.u, y.v.u, (uint64_t *)out);
+        EACH(ckd_add, x.v.u, y.v.u, (uint64_t *)out);
     } else if (op == TSM_TOK_MUL) {
-        EACH(__builtin_mul_overflow, x.v.i, y.v.i, (int64_t *)out);
+        EACH(ckd_mul, x.v.i, y.v.i, (int64_t *)out);
     } else if (op == TSM_TOK_ADD) {
-        EACH(__builtin_add_overflow, x.v.i, y.v.i, (int64_t *)out);
+        EACH(ckd_add, x.v.i, y.v.i, (int64_t *)out);
     } else {
-        EACH(__builtin_sub_overflow, x.v.i, y.v.i, (int64_t *)out);
+        EACH(ckd_sub, x.v.i, y.v.i, (int64_t *)out);
     }
     return TSM_OK;
 }

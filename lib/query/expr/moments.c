@@ -7,6 +7,7 @@
 #include "query/expr/moments.h"
 
 #include <math.h>
+#include <stdckdint.h>
 
 #include "base/pack.h"
 #include "codec/summary.h"
@@ -115,7 +116,7 @@ static inline void sum_squares(const uint64_t *v, size_t n, bool is_signed, uint
     for (size_t i = 0; i < n; i++) {
         uint128 square = is_signed ? (uint128)((__int128)(int64_t)v[i] * (int64_t)v[i])
                                    : (uint128)v[i] * v[i];
-        high += __builtin_add_overflow(low, square, &low);
+        high += ckd_add(&low, low, square);
     }
     out[0] = (uint64_t)low;
     out[1] = (uint64_t)(low >> 64);

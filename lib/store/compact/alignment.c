@@ -2,6 +2,7 @@
 #include "store/compact/alignment.h"
 
 #include <math.h>
+#include <stdckdint.h>
 
 #include "base/time.h"
 #include "codec/dense.h"
@@ -200,7 +201,7 @@ int tsm_alignment_dense_period(struct tsm_series_alignment *a, const struct tsm_
 
 bool tsm_alignment_next(int64_t period, int64_t t, int64_t *next)
 {
-    return period && !__builtin_add_overflow(t, period - (t % period + period) % period, next);
+    return period && !ckd_add(next, t, period - (t % period + period) % period);
 }
 
 bool tsm_alignment_pays(const struct tsm_reader *r)

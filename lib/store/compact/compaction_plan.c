@@ -8,6 +8,8 @@
  */
 #include "store/compact/compaction_plan.h"
 
+#include <stdckdint.h>
+
 #include "base/alloc.h"
 #include "store/compact/alignment.h"
 #include "store/compact/compaction_check.h"
@@ -690,7 +692,7 @@ static bool is_cold(const struct tsm_file_set *s, const struct tsm_plan_options 
         if (s->files[i].mtime > newest)
             newest = s->files[i].mtime;
     int64_t age;
-    return opt->cold == 0 || (!__builtin_sub_overflow(opt->now, newest, &age) && age >= opt->cold);
+    return opt->cold == 0 || (!ckd_sub(&age, opt->now, newest) && age >= opt->cold);
 }
 
 /* Lists the shard and opens what is looked at. TSM_ENOTFOUND: a file has gone in between. */

@@ -24,8 +24,6 @@
 #ifndef TSM_STORE_CHECKPOINT_H
 #define TSM_STORE_CHECKPOINT_H
 
-#include <stdbool.h>
-
 #include "base/str.h"
 #include "sys/fs.h"
 

@@ -6,7 +6,6 @@
 #ifndef TSM_STORE_DAMAGE_H
 #define TSM_STORE_DAMAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

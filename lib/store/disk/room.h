@@ -10,7 +10,6 @@
 #define TSM_STORE_ROOM_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/str.h"

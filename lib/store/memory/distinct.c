@@ -2,8 +2,6 @@
  * hash 0 is taken for 1<<63. */
 #include "store/memory/distinct.h"
 
-#include <stdbool.h>
-
 #include "base/alloc.h"
 #include "base/banned.h"
 

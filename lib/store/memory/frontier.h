@@ -16,7 +16,6 @@
 #define TSM_STORE_FRONTIER_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -264,8 +264,8 @@ static void reserve_columns(struct tsm_memtable *m, struct tsm_slice *sl, size_t
     sl->capcolumns = (uint32_t)want;
 }
 
-_Static_assert(sizeof(struct tsm_column) == TSM_SLAB_MIN, "a column is a cache line");
-_Static_assert(sizeof(struct tsm_mem_series) <= TSM_SLAB_MIN, "a series fits a cache line");
+static_assert(sizeof(struct tsm_column) == TSM_SLAB_MIN, "a column is a cache line");
+static_assert(sizeof(struct tsm_mem_series) <= TSM_SLAB_MIN, "a series fits a cache line");
 
 void tsm_memtable_keep_types(struct tsm_memtable *m, struct tsm_field_types *types)
 {

@@ -13,7 +13,6 @@
 #ifndef TSM_STORE_SLAB_H
 #define TSM_STORE_SLAB_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

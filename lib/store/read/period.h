@@ -2,7 +2,6 @@
 #ifndef TSM_STORE_PERIOD_H
 #define TSM_STORE_PERIOD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct tsm_period {

@@ -12,7 +12,7 @@ static const char *const null_words[] = {
     "----", "--.-",      ".",           "..",     "***",  "[N/A]",   "[Not Supported]",
     "n/e",  "undefined", "#DIV/0!",     "#VALUE!"};
 enum { NULL_WORDS = sizeof null_words / sizeof *null_words };
-_Static_assert(NULL_WORDS <= 32, "each has a bit");
+static_assert(NULL_WORDS <= 32, "each has a bit");
 
 static int usual_null(struct tsm_str cell)
 {

@@ -7,6 +7,7 @@
  * and #concat add a column that no row has a cell for.
  */
 #include <inttypes.h>
+#include <stdckdint.h>
 
 #include "base/time.h"
 #include "table/columns/number.h"
@@ -232,7 +233,7 @@ static struct tsm_str respell_duration(struct tsm_str cell, struct tsm_arena *a)
     }
     for (; digits; digits--)
         part /= 10;
-    if (!tsm_parse_duration(tsm_str_of(p), &d) || __builtin_add_overflow(d, part, &d))
+    if (!tsm_parse_duration(tsm_str_of(p), &d) || ckd_add(&d, d, part))
         return cell;
     return tsm_str_of(tsm_arena_printf(a, "%" PRId64, cell.p[0] == '-' ? -d : d));
 }

@@ -15,8 +15,6 @@
 #ifndef TSM_TABLE_TIME_TIME_H
 #define TSM_TABLE_TIME_TIME_H
 
-#include <stdbool.h>
-
 #include "table/time/zone.h"
 
 /* Bits: in which order a date has day, month and year. */

@@ -10,6 +10,7 @@
  * An unmerged subquery returns to an interval with each series, and still gives it one point.
  */
 #include <math.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -338,7 +339,7 @@ static struct tsm_window window_from(const struct tsm_compiled *c, struct tsm_wi
         if (t < last.end)
             return last;
         last.start = last.end;
-        if (__builtin_add_overflow(last.start, c->interval, &last.end))
+        if (ckd_add(&last.end, last.start, c->interval))
             break;
     }
     return tsm_window_at(c, t);

@@ -22,7 +22,7 @@ enum { ASK_FORMULAS = TSM_ASK_STATES + 1 }; /* states for an outer SELECT */
 enum { NEWER_EXPRESSION = TSM_EXPR_DATE_PART + 3 };
 /* 0.7.0 refuses these two: the kind of a call of sql_form.h, and the question for keys. */
 enum { SQL_CALL = NEWER_EXPRESSION + 1, ASK_BY_ROW = ASK_FORMULAS + 1 };
-_Static_assert(TSM_TOK_ADD == 16 && TSM_TOK_GTE == 33, "released programs use these numbers");
+static_assert(TSM_TOK_ADD == 16 && TSM_TOK_GTE == 33, "released programs use these numbers");
 
 struct owned_regex {
     struct tsm_regex *re;

@@ -12,6 +12,8 @@
  * Whoever can answer for a block without decoding it does so in read_series(), as count_only()
  * does.
  */
+#include <stdckdint.h>
+
 #include "query/exec/series/prefetch.h"
 #include "query/exec/shards/shards_fold_scatter.h"
 #include "query/exec/aggregate/top_k.h"
@@ -127,8 +129,7 @@ static inline struct piece piece_after(struct worker *k, const struct piece *p, 
     int64_t end;
     if (p->number + 1 < b->n && t < b->pieces[p->number + 1].end)
         return piece_in_table(k, p->number + 1);
-    if (b->pieces || tsm_windows_vary(c) ||
-        __builtin_add_overflow(p->window.end, c->interval, &end) || t >= end)
+    if (b->pieces || tsm_windows_vary(c) || ckd_add(&end, p->window.end, c->interval) || t >= end)
         return piece_at(k, t);
     return (struct piece){.window = {p->window.end, end}, .slot = p->slot + 1};
 }

@@ -6,6 +6,7 @@
  * come in the order of the answer. So do the runs, as their times do not overlap. So the rows of a
  * group are in order.
  */
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -380,7 +381,7 @@ static uint32_t *count_series_before(const struct tsm_run *r)
         return NULL;
     uint32_t *before = tsm_calloc(p->nunits + 1, sizeof *before);
     for (size_t i = 0; i < p->nunits; i++) {
-        if (__builtin_add_overflow(before[i], p->units[i].nseries, &before[i + 1])) {
+        if (ckd_add(&before[i + 1], before[i], p->units[i].nseries)) {
             tsm_free(before);
             return NULL;
         }
