@@ -504,7 +504,23 @@ static void take_stored_part(struct slice *s, const struct tsm_point *p, const s
     const uint64_t key = summary_of(p, field, false), *sum = find(&s->stored, key);
     put(&s->stored, key, (sum ? *sum : 0) + part_digest(part, f));
     if (part == TSM_SUMMARY_COUNT && !s->replaces && digest_of(f))
-        put(&s->stored, summary_of(p, field, true), digest_of(f));
+        put(&s->stored, summary_of(p, field, true), 0);
+}
+
+/* Raw points have come after their interval had expired. Whether its summary has them already is
+ * unknown, so the user has to choose. The interval in which a shard ended lacks its first points. */
+static void refuse_to_choose(struct slice *s, const struct tsm_point *p, struct tsm_str field)
+{
+    const int64_t expired = s->q->cq->expired;
+    const struct tsm_str policy = s->q->target->name;
+    char time[TSM_TIME_TEXT_MAX];
+    if (s->refusal.code || (p->time < expired && expired - p->time < s->q->schedule.interval))
+        return;
+    tsm_err_set(&s->refusal, TSM_EQUERY,
+                "points of %.*s %.*s differ from the summary that their interval %.*s has already: "
+                "if they are complete, delete that summary from %.*s",
+                (int)p->raw_key.n, p->raw_key.p, (int)field.n, field.p,
+                (int)tsm_format_rfc3339(time, p->time), time, (int)policy.n, policy.p);
 }
 
 /* f is the count of a field, which the other parts follow in their order. */
@@ -515,14 +531,14 @@ static void take_summary(struct slice *s, const struct tsm_point *p, const struc
         return;
     const size_t n = tsm_summary_parts(f[TSM_SUMMARY_FIRST].type);
     const uint64_t key = summary_of(p, field, false), *stored = find(&s->stored, key);
-    const uint64_t *older = s->replaces ? NULL : find(&s->stored, summary_of(p, field, true));
+    const bool older = !s->replaces && find(&s->stored, summary_of(p, field, true));
     uint64_t digest = 0;
     for (size_t i = 0; i < n; i++)
         digest += part_digest((enum tsm_summary_part)i, &f[i]);
     put(&s->marks, key, 0);
     s->unseen += f->value.i;
-    if (older)
-        note_kept(s, p->time, *older, digest_of(f));
+    if (older && *stored != digest)
+        refuse_to_choose(s, p, field);
     if (older || (stored && *stored == digest))
         return;
     put(&s->stored, key, digest);

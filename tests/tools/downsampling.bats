@@ -222,6 +222,25 @@ END
     cells 'SELECT count(v), sum(v) FROM m' 8,1133
 }
 
+@test "late points that differ from their hour's summary wait until one of the two is deleted" {
+    begin
+    points 'm v=1' 1:10 2:10 3:10
+    thin_out
+    q "$ALTER DURATION INF"
+    points 'm v=1' 1:10
+    points 'm v=10' 2:20
+    points 'm v=100' 4:10
+    q "$ALTER DURATION 1d"
+    run ! tsm-compact -q
+    [[ $output == *'points of m v differ from the summary'*'2024-01-01T02:00:00Z'*autogen_1h* ]]
+    has 'SELECT v FROM m' '1=1 2=10 4=100'
+    has 'SELECT sum_v FROM autogen_1h.m' '1=1 2=1 3=1 4=100'
+    q "DELETE FROM autogen_1h.m WHERE time = $(t 2)"
+    tsm-compact -q
+    has 'SELECT v FROM m' ''
+    cells 'SELECT sum(v) FROM m' 112
+}
+
 @test "a hand-written continuous query is not followed" {
     begin
     points 'm v=1' 1 30
