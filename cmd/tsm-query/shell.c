@@ -101,15 +101,15 @@ static void watch_end(struct watch *w)
 /* $PAGER, or less: it ends by itself when the answer fits the screen. NULL: there is none. */
 static FILE *open_pager(void)
 {
+    setenv("LESS", "-FRSX", 0);
     const char *pager = getenv("PAGER");
     if (!pager)
         pager = "less";
     if (!*pager || !isatty(STDOUT_FILENO))
         return NULL;
-    setenv("LESS", "-FRSX", 0);
     struct tsm_buf command = {0};
     tsm_buf_printf(&command, "command -v %.*s >/dev/null", (int)strcspn(pager, " "), pager);
-    /* NOLINTNEXTLINE(cert-env33-c): the user's pager is a shell command */
+    /* NOLINTNEXTLINE(cert-env33-c,*-command-processor,*Taint): a pager is a shell command */
     FILE *f = system(tsm_buf_cstr(&command)) == 0 ? popen(pager, "we") : NULL;
     tsm_buf_release(&command);
     return f;

@@ -1,6 +1,12 @@
-/* tests/unit/live_engine.h: databases and points for the engine of open_live(). After cmocka.h. */
+/* tests/unit/live_engine.h: databases and points for the engine of open_live(). */
 #ifndef LIVE_ENGINE_H
 #define LIVE_ENGINE_H
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
 
 #include "base/time.h"
 #include "engine_grid.h"

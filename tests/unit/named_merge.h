@@ -25,7 +25,7 @@ static size_t parse_names(const char *names, struct tsm_file_name out[16])
     for (const char *p = names; *p; n++) {
         unsigned generation, level;
         int used;
-        /* NOLINTNEXTLINE(cert-err34-c): the names are the test's own */
+        /* NOLINTNEXTLINE(cert-err34-c,*-to-number-conversion): the names are the test's own */
         assert_int_equal(sscanf(p, "%u-%u%n", &generation, &level, &used), 2);
         out[n] = (struct tsm_file_name){generation, level};
         p += used + (p[used] == ',');

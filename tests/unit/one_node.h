@@ -1,9 +1,14 @@
-/* tests/unit/one_node.h: starts and stops a data node. Include it after cmocka. */
+/* tests/unit/one_node.h: starts and stops a data node. */
 #ifndef TEST_ONE_NODE_H
 #define TEST_ONE_NODE_H
 
 #include <pthread.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
 #include <stdio.h>
+#include <cmocka.h>
 
 #include "cluster/data_node.h"
 #include "temp_dir.h"

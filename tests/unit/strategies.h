@@ -1,6 +1,12 @@
-/* tests/unit/strategies.h: masks of optimizations for differential tests. Include cmocka first. */
+/* tests/unit/strategies.h: masks of optimizations for differential tests. */
 #ifndef TEST_STRATEGIES_H
 #define TEST_STRATEGIES_H
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
 
 #include "query/exec/strategy.h"
 

@@ -1,6 +1,8 @@
 /* query/exec/lag.c: a ring for each series, which grows until it has `offset` values. */
 #include "query/exec/lag.h"
 
+#include <math.h>
+
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/banned.h"
@@ -56,7 +58,7 @@ struct tsm_cells tsm_lag_run(struct tsm_lag *l, const struct tsm_cells *v, const
         } else {
             ((uint64_t *)values)[i] = k->word;
             k->word = k->present ? v->v.u[at] : 0;
-            k->present &= l->type != TSM_FLOAT || (k->present && v->v.f[at] == v->v.f[at]);
+            k->present &= l->type != TSM_FLOAT || (k->present && !isnan(v->v.f[at]));
         }
     }
     return (struct tsm_cells){

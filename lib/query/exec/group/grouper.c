@@ -142,6 +142,7 @@ static uint32_t find_group(struct tsm_grouper *g, struct key *k, uint32_t from, 
     memcpy(g->values, all[from].values, g->table->ndims * sizeof *g->values);
     g->values[k->dimension] = text_of(v, i, room);
     slot->to = tsm_series_number(g->table, all[from].name, g->values) + 1;
+    g->values[k->dimension] = TSM_STR("");
     return slot->to - 1;
 }
 

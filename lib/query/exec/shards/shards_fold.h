@@ -160,7 +160,6 @@ void tsm_agg_wave_release(struct tsm_agg_wave *w);
  * tsm_agg_source_end() finds where it ends. The caller releases the result. */
 struct tsm_agg_level tsm_agg_join_source(const struct tsm_agg_reducer *k, size_t from, size_t to);
 size_t tsm_agg_source_end(const struct tsm_agg_reducer *k, size_t from);
-void tsm_agg_level_release(struct tsm_agg_level *l);
 
 /* Gives the states of all calls for one group to an operator (shards_states.c). The group's members
  * are [from, to). */
