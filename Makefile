@@ -497,12 +497,15 @@ CONFIGURATION = $(DESTDIR)$(SYSCONFDIR)/tsmkit
 SERVICES = tsm-raftd tsm-proxy
 # The directory of a service is named by its unit, so the configuration names none.
 SERVICE_CONFIGURATION = sed "s|^data: .*|\# The directory is in the unit: systemctl cat $$s|" share/$$s.yaml
+DOCUMENTS := README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md $(wildcard docs/*.md docs/*/*.md)
+# The source is not installed, and the manual pages are elsewhere: a link to these becomes its text.
+UNLINK_SOURCE = sed -zE 's,\[([^][]*)\]\((\.\./|docs/)*(cmd|lib|tests|man)(/[^)]*)?\),\1,g'
 
 # A configuration that is there already stays. Its unit gives it to the group of the service.
 install: all
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/,bin share/man/man1 share/man/man5 $(COMPLETIONS) \
 	    share/man/man7 lib/systemd/system lib/sysusers.d) \
-	    $(DOC)/docs $(DOC)/examples $(CONFIGURATION)
+	    $(addprefix $(DOC)/,$(sort $(dir $(DOCUMENTS))) examples) $(CONFIGURATION)
 	install -m 755 $(PROGRAMS:%=$(BUILD)/%) scripts/tsm-switch $(DESTDIR)$(PREFIX)/bin
 	install -D -m 755 -t $(DESTDIR)$(PREFIX)/libexec/tsmkit scripts/influx_inspect
 	install -m 644 $(MAN1:%=docs/man/%) $(DESTDIR)$(PREFIX)/share/man/man1
@@ -513,11 +516,12 @@ install: all
 	    sed 's|/usr/local|$(PREFIX)|; s|/etc/|$(SYSCONFDIR)/|' share/systemd/$$u >$(DESTDIR)$(PREFIX)/lib/systemd/system/$$u || exit 1; \
 	done
 	install -m 644 share/sysusers.d/tsmkit.conf $(DESTDIR)$(PREFIX)/lib/sysusers.d
-	install -m 644 README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE $(DOC)
-	install -m 644 $(wildcard docs/*.md docs/*.svg docs/*.png) $(DOC)/docs
-	for d in design format; do install -D -m 644 -t $(DOC)/docs/$$d docs/$$d/*.md || exit 1; done
+	install -m 644 LICENSE $(DOC)
+	umask 022; for d in $(DOCUMENTS); do $(UNLINK_SOURCE) $$d >$(DOC)/$$d || exit 1; done
+	install -m 644 $(wildcard docs/*.svg docs/*.png) $(DOC)/docs
 	install -m 755 $(filter-out examples/demo.sh,$(wildcard examples/*.sh)) $(DOC)/examples
 	install -m 644 $(wildcard examples/*.yaml) $(DOC)/examples
+	for f in $(wildcard examples/*/*.yaml examples/*/*.conf); do install -D -m 644 $$f $(DOC)/$$f || exit 1; done
 	umask 027; for s in $(SERVICES); do [ -e $(CONFIGURATION)/$$s.yaml ] || $(SERVICE_CONFIGURATION) >$(CONFIGURATION)/$$s.yaml || exit 1; done
 
 # Data stay, and so does a configuration that was changed.

@@ -22,6 +22,38 @@ run_make() {
     [ -z "$(find "$there" -name '*tsm*')" ]
 }
 
+# dead_links FOLDER: prints the links of the documents in it that lead to no file in it.
+dead_links() {
+    local page target file
+    find "$1" -name '*.md' | while read -r page; do
+        grep -oP '\]\(\K(?!\w+://)[^)#]+' "$page" | sort -u | while read -r target; do
+            file=$(realpath -qe "${page%/*}/$target") && [[ $file/ == "$(realpath "$1")"/* ]] ||
+                echo "${page#"$1"/}: $target"
+        done
+    done
+}
+
+@test "the installed manual is whole, and its links lead to installed files" {
+    local doc=$there/usr/share/doc/tsmkit page
+    run_make install PREFIX=/usr
+    for page in README.md CHANGELOG.md $(find docs -name '*.md'); do
+        [ "$(wc -l <"$page")" -eq "$(wc -l <"$doc/$page")" ]
+    done
+    dead_links "$doc" | diff /dev/null -
+    rm "$doc/docs/backup.md"
+    dead_links "$doc" | grep -x 'docs/README.md: backup.md'
+}
+
+@test "the Compose examples are installed with the files that they mount" {
+    local examples=$there/usr/share/doc/tsmkit/examples file
+    run_make install PREFIX=/usr
+    cmp {examples,"$examples"}/compose-group/compose.yaml
+    for file in compose.yaml $(grep -oP '\./\K[\w.]+(?=:)' examples/compose-node/compose.yaml); do
+        cmp {examples,"$examples"}/compose-node/"$file"
+    done
+    [ "$file" != compose.yaml ]
+}
+
 @test "make uninstall refuses while influxdb.service needs tsm-switch" {
     run_make install PREFIX=/usr
     local folder=$there/etc/systemd/system/influxdb.service.d
