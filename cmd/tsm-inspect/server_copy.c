@@ -1,4 +1,4 @@
-/* tsm-inspect/server_copy.c: an engine in a temporary directory takes the lines of the copier. */
+/* tsm-inspect/server_copy.c: an engine in a temporary directory takes the points of the copier. */
 #include "tsm-inspect/server_copy.h"
 
 #include "base/alloc.h"
@@ -51,13 +51,10 @@ static void refuse(void *first, uint32_t line, struct tsm_str text, const char *
         tsm_err_set(first, TSM_EPARSE, "%s", cause);
 }
 
-static int store(void *loader, struct tsm_str lines, struct tsm_err *err)
+static int store(void *loader, const struct tsm_points *points, struct tsm_err *err)
 {
-    struct tsm_points points = {0};
     struct tsm_err first = {0};
-    tsm_line_parse(lines, &(struct tsm_line_options){.unit = 1}, &points, refuse, &first);
-    int rc = tsm_engine_write(((struct loader *)loader)->engine, &points, refuse, &first, err);
-    tsm_points_release(&points);
+    int rc = tsm_engine_write(((struct loader *)loader)->engine, points, refuse, &first, err);
     return rc == TSM_OK && first.code ? tsm_err_set(err, first.code, "%s", first.msg) : rc;
 }
 
@@ -138,7 +135,7 @@ int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_st
     struct loader l = {.asker = {.client = c},
                        .copier = {.ctx = &l,
                                   .ask = ask,
-                                  .write = store,
+                                  .store = store,
                                   .set_shard_duration = set_shard_duration,
                                   .wants = wants,
                                   .only = &only,
@@ -151,7 +148,7 @@ int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_st
     struct tsm_names dbs = {0};
     int rc = tsm_temp_dir_create(fs, "tsm-inspect", copy, err);
     options.dir = copy->dir;
-    if (rc != TSM_OK || (rc = tsm_engine_open(fs, &options, &l.engine, err)) != TSM_OK)
+    if (rc != TSM_OK || (rc = tsm_engine_open(&copy->fs, &options, &l.engine, err)) != TSM_OK)
         return rc;
     rc = find_kind(&l, err);
     if (rc == TSM_OK)

@@ -105,12 +105,6 @@ struct tsm_load_target tsm_load_into_scratch(struct tsm_temp_engine *s)
 
 /* ---- opening and closing --------------------------------------------------------------------- */
 
-static int skip_sync(void *ctx, int fd)
-{
-    (void)ctx, (void)fd;
-    return 0;
-}
-
 static int open_engine(struct tsm_temp_engine *s, struct tsm_query_options *query,
                        struct tsm_err *err)
 {
@@ -121,7 +115,7 @@ static int open_engine(struct tsm_temp_engine *s, struct tsm_query_options *quer
         .cache = query->memory / 8,
         .jobs = query->jobs,
     };
-    int rc = tsm_engine_open(&s->fs, &options, &s->engine, err);
+    int rc = tsm_engine_open(&s->temp.fs, &options, &s->engine, err);
     s->backend = (struct tsm_backend){.ctx = s->engine,
                                       .meta = get_meta,
                                       .open_shard = open_shard,
@@ -135,14 +129,13 @@ static int open_engine(struct tsm_temp_engine *s, struct tsm_query_options *quer
 int tsm_temp_engine_open(struct tsm_temp_engine *s, struct tsm_query_options *query,
                          struct tsm_err *err)
 {
-    *s = (struct tsm_temp_engine){.fs = tsm_fs_posix, .database = query->database, .rp = query->rp};
-    s->fs.fsync = s->fs.fdatasync = s->fs.syncfs = skip_sync;
+    *s = (struct tsm_temp_engine){.database = query->database, .rp = query->rp};
     /* Each of a load's threads keeps freed memory, which must stay a small part of the limit. */
     if (query->memory < (size_t)8 * PROGRAM_MEMORY) {
         mallopt(M_MMAP_THRESHOLD, 128 << 10);
         mallopt(M_TRIM_THRESHOLD, 128 << 10);
     }
-    int rc = tsm_temp_dir_create(&s->fs, "tsm-query", &s->temp, err);
+    int rc = tsm_temp_dir_create(&tsm_fs_posix, "tsm-query", &s->temp, err);
     return rc == TSM_OK ? open_engine(s, query, err) : rc;
 }
 

@@ -16,7 +16,6 @@
 #define TSM_SCRATCH_READ_ONLY "input files cannot be changed: load them with tsm-ingest first"
 
 struct tsm_temp_engine {
-    struct tsm_fs fs;
     struct tsm_temp_dir temp;
     struct tsm_engine *engine;
     struct tsm_backend backend;

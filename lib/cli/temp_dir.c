@@ -42,6 +42,12 @@ static int start_guard(const struct tsm_fs *fs, struct tsm_temp_dir *t, struct t
     return TSM_OK;
 }
 
+static int skip_sync(void *ctx, int fd)
+{
+    (void)ctx, (void)fd;
+    return 0;
+}
+
 int tsm_temp_dir_create(const struct tsm_fs *fs, const char *prefix, struct tsm_temp_dir *t,
                         struct tsm_err *err)
 {
@@ -49,7 +55,9 @@ int tsm_temp_dir_create(const struct tsm_fs *fs, const char *prefix, struct tsm_
     sigset_t all, before;
     int rc;
     *t = (struct tsm_temp_dir){
-        .dir = tsm_asprintf("%s/%s.XXXXXX", below && *below ? below : "/var/tmp", prefix)};
+        .dir = tsm_asprintf("%s/%s.XXXXXX", below && *below ? below : "/var/tmp", prefix),
+        .fs = *fs};
+    t->fs.fsync = t->fs.fdatasync = t->fs.syncfs = skip_sync;
     /* Signals wait until the child exists, and they stay blocked in the child. */
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, &before);

@@ -7,8 +7,9 @@
 /* A zeroed struct means that there is no directory. */
 struct tsm_temp_dir {
     char *dir;
-    int guard; /* closing this pipe makes a child process remove the directory */
-    pid_t pid; /* the child process that removes the directory, or 0 */
+    struct tsm_fs fs; /* for its files, which need not survive a crash: it never syncs */
+    int guard;        /* closing this pipe makes a child process remove the directory */
+    pid_t pid;        /* the child process that removes the directory, or 0 */
 };
 
 /* Creates a private directory below TMPDIR, or else /var/tmp, whose name begins with `prefix`.

@@ -11,6 +11,7 @@
 #include <inttypes.h>
 
 #include "base/alloc.h"
+#include "base/map.h"
 #include "base/names.h"
 #include "base/num.h"
 #include "base/sort.h"
@@ -21,7 +22,7 @@
 #include "query/context/row_sink.h"
 #include "base/banned.h"
 
-enum { REQUEST_BYTES = 16 << 10, BATCH_BYTES = 512 << 10 };
+enum { REQUEST_BYTES = 16 << 10, BATCH_BYTES = 512 << 10, BATCH_VALUES = 4096 };
 
 struct key { /* a row of SHOW FIELD KEYS */
     struct tsm_str measurement, field, type;
@@ -30,6 +31,11 @@ struct key { /* a row of SHOW FIELD KEYS */
 
 struct group { /* a row of SHOW SHARD GROUPS */
     int64_t start, end;
+};
+
+struct column { /* one that has values in the present rows */
+    const struct tsm_cells *cells;
+    struct tsm_field field;
 };
 
 struct run {
@@ -50,8 +56,10 @@ struct run {
     struct tsm_arena texts;
     struct tsm_buf measurement, key, lines;
     bool expressed; /* the key */
-    struct tsm_field *fields;
-    size_t capfields;
+    struct column *columns;
+    size_t ncolumns, capcolumns;
+    bool plain; /* line protocol can express all points of these columns */
+    struct tsm_points points;
     struct tsm_copier_shards *shards; /* NULL: they are copied, not listed */
     uint64_t last_count;              /* of shards at the end of that list */
 };
@@ -74,7 +82,7 @@ static int leave_measurement(struct run *r, const char *why, struct tsm_err *err
     return leave_out(r, cause.msg, err);
 }
 
-/* ---- rows to lines --------------------------------------------------------------------------- */
+/* ---- rows to points -------------------------------------------------------------------------- */
 
 /* influxd answers for these fields with texts from its index. */
 static bool is_hidden(const struct run *r, struct tsm_str field)
@@ -84,11 +92,30 @@ static bool is_hidden(const struct run *r, struct tsm_str field)
             tsm_str_eq(field, TSM_STR("_tagKey")) || tsm_str_eq(field, TSM_STR("_tagValue")));
 }
 
+static int blame(struct run *r, int rc, struct tsm_err *err)
+{
+    return rc ? tsm_err_wrap(err, rc, "measurement %s", tsm_buf_cstr(&r->measurement)) : rc;
+}
+
 static int write_lines(struct run *r, struct tsm_err *err)
 {
     int rc = r->lines.len ? r->c->write(r->c->ctx, tsm_buf_view(&r->lines), err) : TSM_OK;
     tsm_buf_reset(&r->lines);
-    return rc ? tsm_err_wrap(err, rc, "measurement %s", tsm_buf_cstr(&r->measurement)) : rc;
+    return blame(r, rc, err);
+}
+
+static int give_points(struct run *r, struct tsm_err *err)
+{
+    struct tsm_points *all = &r->points;
+    int rc = r->c->store ? blame(r, r->c->store(r->c->ctx, all, err), err) : TSM_OK;
+    for (size_t i = 0; i < all->n && !r->c->store && rc == TSM_OK; i++) {
+        tsm_line_point(&r->lines, &all->points[i], all->fields);
+        tsm_buf_byte(&r->lines, '\n');
+        rc = r->lines.len < BATCH_BYTES ? TSM_OK : write_lines(r, err);
+    }
+    r->c->points += all->n;
+    tsm_points_reset(all);
+    return rc;
 }
 
 static int on_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
@@ -101,40 +128,75 @@ static int on_series(struct tsm_sink *s, const struct tsm_series_head *head, str
     r->expressed = tsm_line_make_key(
         &r->key, &(struct tsm_series){head->name, (struct tsm_tag *)head->tags, head->ntags});
     r->reader.head = head;
-    TSM_GROW(r->fields, head->ncolumns, r->capfields);
+    TSM_GROW(r->columns, head->ncolumns, r->capcolumns);
     return rc;
+}
+
+static int find_columns(struct run *r, const struct tsm_rows *rows, struct tsm_err *err)
+{
+    if (!r->reader.head->ncolumns || rows->columns->type != TSM_TIME)
+        return tsm_err_set(err, TSM_ECORRUPT, "the server's answer has no times");
+    r->ncolumns = 0;
+    r->plain = true;
+    for (size_t i = 1; i < r->reader.head->ncolumns && rows->n; i++) {
+        const struct tsm_cells *c = &rows->columns[i];
+        struct tsm_field f = {.name = r->reader.head->columns[i].name, .type = c->type};
+        if ((c->nulls && !memchr(c->nulls, 0, rows->n)) || is_hidden(r, f.name))
+            continue;
+        if (f.type >= TSM_TYPES)
+            return tsm_err_set(err, TSM_ECORRUPT, "the server's answer has a field without a type");
+        if (f.type == TSM_INTEGER && tsm_name_set_find(&r->unsigned_fields, f.name, 0) != SIZE_MAX)
+            f.type = TSM_UNSIGNED;
+        r->plain = r->plain && tsm_line_is_plain(tsm_buf_view(&r->key), f.name);
+        r->columns[r->ncolumns++] = (struct column){c, f};
+    }
+    return TSM_OK;
+}
+
+/* p has the key and the time of the row. */
+static int add_point(struct run *r, struct tsm_point p, size_t row, struct tsm_err *err)
+{
+    struct tsm_points *all = &r->points;
+    struct tsm_err cause;
+    if (p.time < TSM_TIME_MIN || p.time > TSM_TIME_MAX)
+        return tsm_err_set(err, TSM_ECORRUPT, "the server's answer has a time out of range");
+    TSM_GROW(all->points, all->n + 1, all->cap);
+    TSM_GROW(all->fields, all->nfields + r->ncolumns, all->capfields);
+    p.first_field = (uint32_t)all->nfields;
+    for (size_t i = 0; i < r->ncolumns; i++) {
+        const struct tsm_cells *c = r->columns[i].cells;
+        if (c->nulls && c->nulls[row])
+            continue;
+        struct tsm_field *f = &all->fields[all->nfields + p.nfields++];
+        *f = r->columns[i].field;
+        if (f->type == TSM_STRING)
+            f->value.s = c->v.s[row];
+        else if (f->type == TSM_BOOLEAN)
+            f->value.b = c->v.b[row];
+        else
+            f->value.u = c->v.u[row];
+    }
+    if (!p.nfields)
+        return TSM_OK;
+    if (!r->expressed || !(r->plain || tsm_line_fits(&p, all->fields)))
+        return leave_out(r, tsm_line_misfit(p.raw_key, &cause), err);
+    all->points[all->n++] = p;
+    all->nfields += p.nfields;
+    return all->nfields < BATCH_VALUES ? TSM_OK : give_points(r, err);
 }
 
 static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
     struct run *r = (struct run *)s;
-    struct tsm_err cause;
-    int rc = TSM_OK;
-    if (!r->reader.head->ncolumns || rows->columns->type != TSM_TIME)
-        return tsm_err_set(err, TSM_ECORRUPT, "the server's answer has no times");
+    const struct tsm_str key = tsm_buf_view(&r->key);
+    struct tsm_point p = {.raw_key = key, .hash = tsm_hash(key), .text = key};
+    int rc = find_columns(r, rows, err);
     for (size_t row = 0; row < rows->n && rc == TSM_OK; row++) {
-        struct tsm_point p = {.raw_key = tsm_buf_view(&r->key), .time = rows->columns->v.i[row]};
-        for (size_t i = 1; i < r->reader.head->ncolumns; i++) {
-            const struct tsm_cells *c = &rows->columns[i];
-            struct tsm_field f = {.name = r->reader.head->columns[i].name, .type = c->type};
-            if ((c->nulls && c->nulls[row]) || is_hidden(r, f.name))
-                continue;
-            f.value = tsm_values_get(&(struct tsm_values){.type = f.type, .v.p = (void *)c->v.p},
-                                     row);
-            if (f.type == TSM_INTEGER &&
-                tsm_name_set_find(&r->unsigned_fields, f.name, 0) != SIZE_MAX)
-                f.type = TSM_UNSIGNED;
-            r->fields[p.nfields++] = f;
-        }
-        if (p.nfields && r->expressed && tsm_line_fits(&p, r->fields)) {
-            tsm_line_point(&r->lines, &p, r->fields);
-            tsm_buf_byte(&r->lines, '\n');
-            r->c->points++;
-            rc = r->lines.len < BATCH_BYTES ? TSM_OK : write_lines(r, err);
-        } else if (p.nfields) {
-            rc = leave_out(r, tsm_line_misfit(p.raw_key, &cause), err);
-        }
+        p.time = rows->columns->v.i[row];
+        rc = add_point(r, p, row, err);
     }
+    rc = rc ? rc : give_points(r, err);
+    tsm_points_reset(&r->points); /* they borrow from the rows */
     return rc;
 }
 
@@ -572,7 +634,8 @@ int tsm_copier_run(struct tsm_copier *c, struct tsm_str database, struct tsm_str
     tsm_buf_release(&r.measurement);
     tsm_buf_release(&r.key);
     tsm_buf_release(&r.lines);
-    tsm_free(r.fields);
+    tsm_free(r.columns);
+    tsm_points_release(&r.points);
     return rc;
 }
 

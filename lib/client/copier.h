@@ -3,6 +3,7 @@
 #ifndef TSM_NET_CLIENT_COPIER_H
 #define TSM_NET_CLIENT_COPIER_H
 
+#include "format/line.h"
 #include "query/context/sink.h"
 #include "store/disk/damage.h"
 
@@ -13,6 +14,8 @@ struct tsm_copier {
     bool ours; /* true if the server is tsmkit, which streams typed rows instead of MessagePack */
     /* Receives whole lines of line protocol for one measurement, with times in nanoseconds. */
     int (*write)(void *ctx, struct tsm_str lines, struct tsm_err *err);
+    /* If set, receives the same points instead of write(). They are valid during the call. */
+    int (*store)(void *ctx, const struct tsm_points *points, struct tsm_err *err);
     /* Sets the shard duration of the copy, so that its shards end where those of the server do:
      * a field may change its type there. The last call restores shard_duration. */
     int (*set_shard_duration)(void *ctx, int64_t duration, struct tsm_err *err);
