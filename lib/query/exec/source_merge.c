@@ -32,11 +32,16 @@ struct source {
     size_t at; /* the next row */
 };
 
+struct pick {
+    const struct source *from;
+    size_t row;
+};
+
 struct tsm_source_merge {
     struct tsm_run *r;
     struct tsm_series_table *table;
     struct tsm_operator *next;
-    struct source *sources;
+    struct source *sources; /* and one more, into which picked rows are copied */
     size_t nsources, ncolumns;
     enum tsm_type *types;
     bool sorted;      /* sorted by time; if not, by interval */
@@ -44,6 +49,10 @@ struct tsm_source_merge {
     size_t *heap;     /* sources */
     size_t nheap;
     size_t bytes;
+    /* Rows of one answer that will be given as one batch. NULL: each batch is of one source. */
+    struct pick *picked;
+    size_t npicked, most;
+    uint32_t place; /* of that answer */
 };
 
 /* ---- keeping --------------------------------------------------------------------------------- */
@@ -61,12 +70,12 @@ struct tsm_source_merge *tsm_source_merge_new(struct tsm_run *r, size_t nsources
     m->table = table;
     m->next = next;
     m->nsources = nsources;
-    m->sources = tsm_calloc(m->nsources, sizeof *m->sources);
+    m->sources = tsm_calloc(m->nsources + 1, sizeof *m->sources);
     m->ncolumns = p->nfields + p->ntags;
     m->types = tsm_calloc(m->ncolumns + 1, sizeof *m->types);
     for (size_t i = 0; i < m->ncolumns; i++)
         m->types[i] = i < p->nfields ? tsm_type_of(p->fields[i].type) : TSM_STRING;
-    for (size_t i = 0; i < m->nsources; i++) {
+    for (size_t i = 0; i <= m->nsources; i++) {
         m->sources[i].op.take = take;
         m->sources[i].m = m;
         m->sources[i].columns = tsm_calloc(m->ncolumns + 1, sizeof *m->sources[i].columns);
@@ -94,7 +103,7 @@ void tsm_source_merge_free(struct tsm_source_merge *m)
 {
     if (!m)
         return;
-    for (size_t i = 0; i < m->nsources; i++) {
+    for (size_t i = 0; i <= m->nsources; i++) {
         drop_rows(&m->sources[i]);
         tsm_free(m->sources[i].columns);
     }
@@ -102,6 +111,7 @@ void tsm_source_merge_free(struct tsm_source_merge *m)
     tsm_free(m->types);
     tsm_free(m->places);
     tsm_free(m->heap);
+    tsm_free(m->picked);
     tsm_free(m);
 }
 
@@ -329,6 +339,54 @@ static int give(struct tsm_source_merge *m, const struct source *s, size_t from,
     return code;
 }
 
+static void gather_column(const struct tsm_source_merge *m, size_t c, struct column to)
+{
+    const size_t size = tsm_value_size(m->types[c]);
+    for (size_t i = 0; i < m->npicked; i++) {
+        const struct column *from = &m->picked[i].from->columns[c];
+        const size_t row = m->picked[i].row;
+        to.nulls[i] = from->nulls[row];
+        if (size == sizeof(uint64_t))
+            ((uint64_t *)to.values)[i] = ((const uint64_t *)from->values)[row];
+        else
+            memcpy((char *)to.values + i * size, (const char *)from->values + row * size, size);
+    }
+}
+
+static int give_picked(struct tsm_source_merge *m, struct tsm_err *err)
+{
+    struct source *to = &m->sources[m->nsources];
+    const struct pick *p = m->picked;
+    size_t n = m->npicked, same = 1;
+    while (same < n && p[same].from == p->from)
+        same++;
+    if (same < n) {
+        reserve(to, m->most);
+        for (size_t i = 0; i < n; i++) {
+            to->t[i] = p[i].from->t[p[i].row];
+            to->series[i] = p[i].from->series[p[i].row];
+        }
+        for (size_t c = 0; c < m->ncolumns; c++)
+            gather_column(m, c, to->columns[c]);
+    }
+    m->npicked = 0;
+    return same < n ? give(m, to, 0, n, err) : give(m, p->from, p->row, n, err);
+}
+
+/* Takes the rows of s before `end`, which are of one answer. */
+static int pick_rows(struct tsm_source_merge *m, const struct source *s, size_t end,
+                     struct tsm_err *err)
+{
+    const uint32_t place = place_of(m, s);
+    int code = m->npicked && place != m->place ? give_picked(m, err) : TSM_OK;
+    m->place = place;
+    for (size_t row = s->at; row < end && !code; row++) {
+        m->picked[m->npicked++] = (struct pick){s, row};
+        code = m->npicked == m->most ? give_picked(m, err) : TSM_OK;
+    }
+    return code;
+}
+
 /* Gives the rows that have been kept, source by source, and frees their memory. */
 static int give_unsorted(struct tsm_source_merge *m, struct tsm_err *err)
 {
@@ -355,21 +413,24 @@ int tsm_source_merge_run(struct tsm_source_merge *m, struct tsm_err *err)
         if (m->sources[i].n)
             m->heap[m->nheap++] = i;
     }
+    if (!m->r->shape->ncalls && !m->r->c->meter) { /* only functions tell the sources apart */
+        m->most = tsm_run_batch_rows(m->r, m->ncolumns, BATCH);
+        m->picked = tsm_realloc_array(NULL, m->most, sizeof *m->picked);
+    }
     heap_init(m, m->heap, m->nheap);
     while (m->nheap && !code) {
-        size_t number = m->heap[0], from;
+        size_t number = m->heap[0];
         m->heap[0] = m->heap[--m->nheap];
         heap_down(m, m->heap, 0, m->nheap);
         struct source *s = &m->sources[number];
         bool last = m->nheap == 0;
-        from = s->at;
         size_t end = last ? answer_end(m, s) : run_end(m, s);
-        code = give(m, s, from, end - from, err);
+        code = m->picked ? pick_rows(m, s, end, err) : give(m, s, s->at, end - s->at, err);
         s->at = end;
         if (s->at < s->n) {
             m->heap[m->nheap] = number;
             heap_up(m, m->heap, m->nheap++);
         }
     }
-    return code;
+    return code || !m->npicked ? code : give_picked(m, err);
 }
