@@ -497,6 +497,15 @@ static bool order_by_interval(struct values *g)
     return at == g->n;
 }
 
+/* Whether sample() draws only some of the values, all from one interval. Any order is as good for
+ * that. The order of equal points shows only if it takes all. */
+static bool is_drawn_from(const struct values *g)
+{
+    const struct tsm_call *call = g->k->c->call;
+    return g->k->c->fn == TSM_FN_RAW && call->nsteps && call->steps->fn == TSM_FN_SAMPLE &&
+           (uint64_t)call->steps->n < g->n && !call->before && !g->k->r->c->interval && !g->k->cut;
+}
+
 static void order_values(struct values *g)
 {
     const struct tsm_agg_call *c = g->k->c;
@@ -504,7 +513,7 @@ static void order_values(struct values *g)
                               g->roomy ? sizeof(struct tsm_value_item) : sizeof *g->order);
     if (c->entered) {
         order_entered(g);
-    } else if (c->ordered) {
+    } else if (c->ordered && !is_drawn_from(g)) {
         order_merged(g);
     } else if (g->k->r->c->interval || tsm_fold_has_moments(c->fn)) {
         if (tsm_fold_has_moments(c->fn) || tsm_agg_prunes_top_k(c) || !order_by_interval(g))

@@ -405,17 +405,22 @@ static struct tsm_batch merge_values(struct tsm_arena *a, bool down, const struc
     const int64_t *tx = x->columns[0].v.i, *ty = y->columns[0].v.i;
     for (size_t at = 0; at < n; at++) {
         from_x[at] = j == y->n || (i < x->n && (down ? tx[i] >= ty[j] : tx[i] <= ty[j]));
-        from_x[at] ? i++ : j++;
+        i += from_x[at];
+        j += !from_x[at];
     }
     for (size_t c = 0; c < x->ncolumns; c++) {
         size_t size = tsm_value_size(x->columns[c].type);
         char *values = tsm_arena_alloc(a, n * size + 1);
         uint8_t *nulls = tsm_arena_calloc(a, n + 1);
-        i = j = 0;
-        for (size_t at = 0; at < n; at++) {
-            const struct tsm_cells *from = from_x[at] ? &x->columns[c] : &y->columns[c];
-            size_t row = from_x[at] ? i++ : j++;
-            memcpy(values + at * size, (const char *)from->v.p + row * size, size);
+        const struct tsm_cells *sides[2] = {&y->columns[c], &x->columns[c]};
+        i = 0;
+        for (size_t at = 0; at < n; i += from_x[at++]) { /* no branch can guess the side */
+            const struct tsm_cells *from = sides[from_x[at]];
+            const size_t row = (size_t[2]){at - i, i}[from_x[at]];
+            if (size == sizeof(uint64_t))
+                memcpy(values + at * size, from->v.u + row, sizeof(uint64_t));
+            else
+                memcpy(values + at * size, (const char *)from->v.p + row * size, size);
             nulls[at] = from->nulls && from->nulls[row];
         }
         columns[c] = (struct tsm_cells){.type = x->columns[c].type, .v.p = values};
