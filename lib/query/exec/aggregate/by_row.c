@@ -33,7 +33,8 @@ struct tsm_by_row {
     struct partial *partials; /* per point and call */
     size_t npoints, cappoints, cappartials;
     struct tsm_arena text;
-    uint32_t *counts; /* per group: its rows in the present run; between runs all are 0 */
+    struct tsm_agg_state given; /* keeps its room for the next group */
+    uint32_t *counts;           /* per group: its rows in the present run; between runs all are 0 */
     size_t ncounts, capcounts;
     /* For the rows of a batch: */
     uint32_t series[TSM_BATCH_ROWS];
@@ -46,16 +47,27 @@ struct tsm_by_row {
 
 /* ---- a batch --------------------------------------------------------------------------------- */
 
-static uint32_t number_point(struct tsm_by_row *w, uint32_t group, int64_t start)
+static void add_point(struct tsm_by_row *w, uint32_t group, int64_t start)
 {
     size_t ncalls = w->r->shape->ncalls;
+    TSM_GROW(w->points, w->npoints + 1, w->cappoints);
+    TSM_GROW(w->partials, (w->npoints + 1) * ncalls, w->cappartials);
+    memset(&w->partials[w->npoints * ncalls], 0, ncalls * sizeof *w->partials);
+    w->points[w->npoints] = (struct point){group, (uint32_t)w->npoints, start};
+    w->npoints++;
+}
+
+static uint32_t number_point(struct tsm_by_row *w, uint32_t group, int64_t start)
+{
+    if (!w->r->c->interval) { /* each group has one point, with the group's number */
+        while (w->npoints <= group)
+            add_point(w, (uint32_t)w->npoints, start);
+        return group;
+    }
     struct tsm_pair_slot *slot = tsm_pair_map_get(&w->numbers, group, (uint64_t)start);
     if (!slot->to) {
-        TSM_GROW(w->points, w->npoints + 1, w->cappoints);
-        TSM_GROW(w->partials, (w->npoints + 1) * ncalls, w->cappartials);
-        memset(&w->partials[w->npoints * ncalls], 0, ncalls * sizeof *w->partials);
-        w->points[w->npoints] = (struct point){group, (uint32_t)w->npoints, start};
-        slot->to = (uint32_t)++w->npoints;
+        add_point(w, group, start);
+        slot->to = (uint32_t)w->npoints;
     }
     return slot->to - 1;
 }
@@ -241,31 +253,32 @@ static int compare_points(const void *x, const void *y)
 }
 
 /* Gives what a call has in n points of one group. */
-static int give_state(struct tsm_run *r, const struct tsm_by_row *w, const struct point *points,
-                      size_t n, size_t call, struct tsm_operator *next, struct tsm_err *err)
+static int give_state(struct tsm_run *r, struct tsm_by_row *w, const struct point *points, size_t n,
+                      size_t call, struct tsm_operator *next, struct tsm_err *err)
 {
     const struct tsm_call *c = &r->shape->calls[call];
     const struct tsm_table_series *own = &w->groups.all[points->group];
-    struct tsm_agg_state s = {.fn = c->fn, .type = tsm_type_of(c->arg)};
+    struct tsm_agg_state *s = tsm_agg_state_reuse(&w->given, c->fn, tsm_type_of(c->arg));
     struct tsm_arena a = {0};
-    tsm_agg_state_reserve(&s, n);
+    tsm_agg_state_reserve(s, n);
     for (size_t i = 0; i < n; i++) {
         const struct point *at = &points[r->c->descending ? n - 1 - i : i];
         const struct partial *p = &w->partials[at->number * r->shape->ncalls + call];
-        s.t[s.n] = at->start;
-        s.p[s.n] = p->p;
-        s.n += p->present;
+        s->t[s->n] = at->start;
+        s->p[s->n] = p->p;
+        s->n += p->present;
     }
+    if (!s->n)
+        return TSM_OK;
     uint32_t group = tsm_series_number(&r->groups, own->name, own->values);
-    struct tsm_rows rows = tsm_agg_state_save(&s, &a);
+    struct tsm_rows rows = tsm_agg_state_save(s, &a);
     struct tsm_batch b = {.n = rows.n,
                           .t = rows.columns->v.i,
                           .columns = rows.columns,
                           .series = &group,
                           .state = (unsigned)call + 1,
                           .ncolumns = TSM_STATE_COLUMNS};
-    int code = rows.n ? next->take(next, &b, err) : TSM_OK;
-    tsm_agg_state_release(&s);
+    int code = next->take(next, &b, err);
     tsm_arena_release(&a);
     return code ? code : tsm_account_step(err);
 }
@@ -274,7 +287,8 @@ int tsm_by_row_give(struct tsm_by_row *w, struct tsm_operator *next, struct tsm_
 {
     struct tsm_run *r = w->r;
     int code = TSM_OK;
-    tsm_sort(w->points, w->npoints, sizeof *w->points, compare_points);
+    if (r->c->interval)
+        tsm_sort(w->points, w->npoints, sizeof *w->points, compare_points);
     for (size_t i = 0, end = 0; i < w->npoints && !code; i = end) {
         while (end < w->npoints && w->points[end].group == w->points[i].group)
             end++;
@@ -319,6 +333,7 @@ void tsm_by_row_free(struct tsm_by_row *w)
     tsm_grouper_free(w->grouper);
     tsm_series_table_release(&w->groups);
     tsm_arena_release(&w->text);
+    tsm_agg_state_release(&w->given);
     tsm_free(w->numbers.slots);
     tsm_free(w->points);
     tsm_free(w->partials);

@@ -29,6 +29,13 @@ void tsm_agg_state_release(struct tsm_agg_state *s)
     *s = (struct tsm_agg_state){0};
 }
 
+struct tsm_agg_state *tsm_agg_state_reuse(struct tsm_agg_state *s, enum tsm_function fn,
+                                          enum tsm_type type)
+{
+    *s = (struct tsm_agg_state){.fn = fn, .type = type, .t = s->t, .p = s->p, .cap = s->cap};
+    return s;
+}
+
 size_t tsm_agg_state_grow(struct tsm_agg_state *s, size_t n)
 {
     size_t was = s->cap, cap = was + was / 2 + 4;

@@ -39,6 +39,9 @@ struct tsm_agg_state {
 enum { TSM_STATE_COLUMNS = 3 };
 
 void tsm_agg_state_release(struct tsm_agg_state *s); /* a zeroed one is allowed */
+/* Empties a zeroed state, or one of points, for the points of fn. It keeps its room. Returns s. */
+struct tsm_agg_state *tsm_agg_state_reuse(struct tsm_agg_state *s, enum tsm_function fn,
+                                          enum tsm_type type);
 
 size_t tsm_agg_state_grow(struct tsm_agg_state *s, size_t n); /* only for the next one */
 /* Makes room for n more entries. Returns how many entries of room were added. */

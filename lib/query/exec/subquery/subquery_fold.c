@@ -27,16 +27,17 @@ struct relay {
     struct tsm_str *values; /* of the dimensions of r */
     struct point *points;   /* of the present series of the answer */
     size_t n, cap;
-    struct tsm_arena text; /* what they refer to */
-    uint32_t answer;       /* its number */
-    uint32_t given;        /* those with lower numbers are complete */
-    bool failed;           /* `next` has returned an error */
+    struct tsm_arena text;      /* what they refer to */
+    uint32_t answer;            /* its number */
+    uint32_t given;             /* those with lower numbers are complete */
+    bool failed;                /* `next` has returned an error */
+    struct tsm_agg_state state; /* of the batch that is taken or given */
 };
 
-static struct tsm_agg_state empty_state(const struct relay *k, size_t call)
+static struct tsm_agg_state *empty_state(struct relay *k, size_t call)
 {
     const struct tsm_call *c = &k->r->shape->calls[call];
-    return (struct tsm_agg_state){.fn = c->fn, .type = tsm_type_of(c->arg)};
+    return tsm_agg_state_reuse(&k->state, c->fn, tsm_type_of(c->arg));
 }
 
 /* ---- points go out --------------------------------------------------------------------------- */
@@ -54,23 +55,22 @@ static int compare_points(const void *x, const void *y)
 /* Gives n points of one group and call. */
 static int give_state(struct relay *k, const struct point *points, size_t n, struct tsm_err *err)
 {
-    struct tsm_agg_state s = empty_state(k, points->call);
+    struct tsm_agg_state *s = empty_state(k, points->call);
     struct tsm_arena a = {0};
-    tsm_agg_state_reserve(&s, n);
+    tsm_agg_state_reserve(s, n);
     for (size_t i = 0; i < n; i++) {
         int64_t t = k->r->c->descending ? ~points[i].order : points[i].order;
         bool fresh;
-        struct tsm_partial *p = tsm_agg_state_point(&s, 0, t, &fresh);
-        tsm_join(s.fn, s.type, p, &points[i].p, fresh, &a);
+        struct tsm_partial *p = tsm_agg_state_point(s, 0, t, &fresh);
+        tsm_join(s->fn, s->type, p, &points[i].p, fresh, &a);
     }
-    struct tsm_rows rows = tsm_agg_state_save(&s, &a);
+    struct tsm_rows rows = tsm_agg_state_save(s, &a);
     struct tsm_batch b = {.n = rows.n,
                           .columns = rows.columns,
                           .series = &points->group,
                           .state = points->call + 1,
                           .ncolumns = TSM_STATE_COLUMNS};
     int code = k->next->take(k->next, &b, err);
-    tsm_agg_state_release(&s);
     tsm_arena_release(&a);
     return code;
 }
@@ -114,15 +114,16 @@ static void add_points(struct relay *k, uint32_t group, uint32_t call,
                        const struct tsm_agg_state *s)
 {
     const struct tsm_compiled *c = k->r->c;
-    uint32_t *groups = tsm_realloc_array(NULL, s->n + 1, sizeof *groups);
-    for (size_t i = 0; i < s->n; i++)
+    uint32_t *groups = c->nparts ? tsm_realloc_array(NULL, s->n + 1, sizeof *groups) : NULL;
+    for (size_t i = 0; groups && i < s->n; i++)
         groups[i] = group;
-    if (c->nparts)
+    if (groups)
         tsm_parts_number(k->r, s->t, s->n, groups);
     TSM_GROW(k->points, k->n + s->n, k->cap);
     for (size_t i = 0; i < s->n; i++) {
         int64_t t = c->nparts ? tsm_window_at(c, s->t[i]).start : s->t[i];
-        k->points[k->n++] = (struct point){groups[i], call, c->descending ? ~t : t, s->p[i]};
+        k->points[k->n++] = (struct point){groups ? groups[i] : group, call, c->descending ? ~t : t,
+                                           s->p[i]};
     }
     tsm_free(groups);
 }
@@ -140,12 +141,11 @@ static int take_state(struct tsm_operator *o, const struct tsm_batch *b, struct 
         return code;
     if ((k->n + b->n) * sizeof *k->points + k->text.bytes > k->r->memory / SHARE)
         return tsm_needs_rows(err);
-    struct tsm_agg_state s = empty_state(k, b->state - 1);
+    struct tsm_agg_state *s = empty_state(k, b->state - 1);
     k->answer = answer;
-    code = tsm_agg_state_load(&s, &(struct tsm_rows){b->n, b->columns}, b->ncolumns, &k->text, err);
+    code = tsm_agg_state_load(s, &(struct tsm_rows){b->n, b->columns}, b->ncolumns, &k->text, err);
     if (!code)
-        add_points(k, group, b->state - 1, &s);
-    tsm_agg_state_release(&s);
+        add_points(k, group, b->state - 1, s);
     return code;
 }
 
@@ -193,6 +193,7 @@ int tsm_subquery_fold(struct tsm_run *r, const struct tsm_select_source *source,
         code = give_answer(&k, &cause);
     tsm_free(k.values);
     tsm_free(k.points);
+    tsm_agg_state_release(&k.state);
     tsm_arena_release(&k.text);
     tsm_strategy_note(r, TSM_USE_SUBQUERY_FLATTENING, k.given != 0);
     k.op.take = take_rows;
