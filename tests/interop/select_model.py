@@ -205,6 +205,11 @@ class Level:
         """Those in top() or bottom()."""
         return {*names(*(tag for call in self.picks for tag in call.args[1:]))}
 
+    def listed_columns(self):
+        """The columns for an outer wildcard. A selected tag is one, whatever that groups by."""
+        found = collections.Counter(column.name for column in self.columns)
+        return found - collections.Counter(self.picked_tags())
+
     def excused(self, node):
         """Of one of several measurements: a column reads floats if it cannot take other types."""
         found = values.walk(node)
@@ -243,9 +248,9 @@ class Level:
         text, _, alias = text.partition(" AS ")
         node, alias = parse(text), alias.strip('"')
         by_pattern = any(tag[0] in "*/" for tag in self.select.tags)
-        unlisted = self.inner.picked_tags() - {*self.tags} if self.inner else ()
-        known = sorted(name for name, kind in self.types.items() if name not in unlisted and (
-            kind is not TAG or name not in self.dimensions and not by_pattern))
+        tags = [tag for tag in self.tags if tag not in self.dimensions and not by_pattern]
+        known = sorted([*tags, *(self.inner.listed_columns() if self.inner else
+                                 {*self.types} - {*self.tags})])
         if node.op in ("all", "regex"):
             return [("", Node("name", name)) for name in self.matching(node, known)
                     if node.op == "regex" or node.text != (
