@@ -162,6 +162,11 @@ def decided(form, is_or, *terms):
     return Term(form % tuple(term.text for term in terms), of)
 
 
+def all_fields(call):
+    """A wildcard for the call. The sum of big would be refused as too large."""
+    return "/^[^b]/" if call.startswith("sum") else "*"
+
+
 def points(seed):
     """Series share times and values, and pause for weeks. n and big are counters with resets."""
     rng = random.Random(seed)
@@ -384,7 +389,7 @@ class Draw(random.Random):
         if self.uses("names", 0.2):
             call = self.choice([c for c in AGGREGATES if "distinct" not in c])
             return Select((), (Select(
-                (call % self.choice(["*", "/^[vns]$/"]),), ("m",), keeps_names=True,
+                (call % self.choice([all_fields(call), "/^[vns]$/"]),), ("m",), keeps_names=True,
                 tags=self.tags(), interval=self.choice(INTERVALS),
                 fill=self.choice(["none", "carry"])),))
         inner = self.select(depth - 1, self.tags(), timed=timed)

@@ -92,7 +92,7 @@ def modelled(k, name, fields, carry=False, form=None):
                    if not steps or t >= stored.select.interval.around(start, s.zone)[0]]
     wanted = moved(stored, wanted)
 
-    argument = k.choice([field] * 6 + ["*"] * (not steps) + [f"/^{field}$/"])
+    argument = k.choice([field] * 6 + [g.all_fields(name)] * (not steps) + [f"/^{field}$/"])
     if term.text != field:
         argument = field = term.text
     call = f"{name}({argument}, {limit})" if limit else f"{name}({argument})"

@@ -133,6 +133,32 @@ END
         1970-01-01,13,7,7
 }
 
+# Each host has 9e18 in one shard. The next shard takes it back, from other hosts.
+check_large_sums() {
+    local big=9000000000000000000
+    {
+        printf "big,host=%s v=${big}i,u=${big}u 2024-01-01\n" a b c d e f
+        printf "big,host=%s v=-${big}i 2024-01-08\n" g h i j k l
+        echo 'big,host=a v=-7i 2024-01-15'
+    } | put
+    refuses <<END
+SELECT sum(v) FROM big WHERE $DAY # cast them, as in x::float
+SELECT sum(v) FROM big WHERE host =~ /[ab]/ # too large
+SELECT sum(v) FROM big WHERE v < 0 # too large
+SELECT sum(v) FROM big WHERE $BORDER GROUP BY time(1d) # too large
+SELECT sum(u) FROM big # too large
+SELECT sum(s) FROM (SELECT sum(v) AS s FROM big WHERE $DAY GROUP BY host) # too large
+SELECT max(s) FROM (SELECT sum(v) AS s FROM big WHERE $DAY) # too large
+END
+    values 'SELECT sum(v) FROM big' -7
+    values 'SELECT sum(v) FROM (SELECT v FROM big)' -7
+    values "SELECT sum(u) FROM big WHERE host =~ /[ab]/" 18000000000000000000
+    values "SELECT sum(v::float) / $big FROM big WHERE $DAY" 6
+    printf "big,host=z v=${big}i 2024-01-22 %s\n" 00:00 01:00 | put
+    refuses <<<"SELECT sum(v) FROM big WHERE host = 'z' AND time >= '2024-01-22' AND \
+time < '2024-01-23' GROUP BY host, time(1d) # too large"
+}
+
 # ---- right answers ------------------------------------------------------------------------------
 
 # bats test_tags=quick
@@ -155,6 +181,10 @@ END
     check_integral
 }
 
+@test "a sum of integers is exact, or refused" {
+    check_large_sums
+}
+
 @test "a proxy over split measurements gives the same answers" {
     local name
     start_cluster
@@ -162,7 +192,7 @@ END
         sed 's/T00:00:00Z//' rows | paste -sd ' '; }
     put() { lines | curl -fsS "$(url 2)/write?db=x&precision=s" --data-binary @-; }
     ask 'CREATE DATABASE x'
-    for name in hosts nine counter small power events turns same outage; do
+    for name in hosts nine counter small power events turns same outage big; do
         cluster place "x.$name" --by host
     done
     check_limits
@@ -171,8 +201,9 @@ END
     check_integral
     check_zero_counts
     check_steps
-    cluster measurements -f json >placed # each of the nine is in both groups
-    [ "$(jq -s 'map(select(.bytes + .unflushed > 0)) | length' placed)" = 18 ]
+    check_large_sums
+    cluster measurements -f json >placed # each of the ten is in both groups
+    [ "$(jq -s 'map(select(.bytes + .unflushed > 0)) | length' placed)" = 20 ]
 }
 
 # bats test_tags=quick

@@ -126,12 +126,16 @@ END
     [ "$(q --precision s 'SELECT max(v) FROM m')" = "$(seconds 30:40),10" ]
 }
 
-@test "the mean of large integers does not wrap" {
+@test "the mean and the sum of large integers do not wrap" {
     begin
     points "m v=$((2 ** 62))i" 1 1:10 1:20 1:30 30
-    q 'SELECT mean(v), sum(v) FROM m' >before
+    q 'SELECT mean(v) FROM m' >before
     thin_out
-    q 'SELECT mean(v), sum(v) FROM m' | diff before -
+    q 'SELECT mean(v) FROM m' | diff before -
+    refuses <<END
+SELECT sum(v) FROM m # too large
+SELECT sum(v) FROM m WHERE time < '2024-01-02' # too large
+END
 }
 
 @test "what needs raw points has no old intervals, or fails and names the first date" {

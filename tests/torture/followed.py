@@ -51,6 +51,7 @@ def draw_points(rng):
                 "i": f"{rng.randrange(-3, 9)}i",
                 "u": f"{rng.randrange(2**40)}u",
                 "huge": f"{rng.randrange(2**61, 2**62)}i",
+                "large": f"{rng.randrange(-2**53, 2**53)}i",
                 "wide": rng.choice((1e15, -1e15, 0.125, 3)),
                 "count_f": rng.randrange(9),
                 r"odd\ \"name\"": rng.randrange(9),
@@ -130,6 +131,8 @@ class Round:
     def some_call(self, numeric=False):
         field = self.rng.choice(NUMBERS if numeric else FIELDS)
         function = self.rng.choice(FOR_NUMBERS if field in NUMBERS else FOR_ALL)
+        if (function, field) == ("sum", "huge"):  # too large; no float holds this one either
+            return "sum(large)"
         # The steps of these fields would be rounded, and by another amount in each order.
         is_rough = function == "increase" and field in ("huge", "wide")
         return f"{function}({'counter' if is_rough else field})"

@@ -130,7 +130,7 @@ enum tsm_function_result {
 enum tsm_accumulator {
     TSM_ACC_NONE, /* the function needs the values themselves */
     TSM_ACC_COUNT,
-    TSM_ACC_SUM,       /* integers wrap around; floats use TSM_ACC_EXACT_SUM */
+    TSM_ACC_SUM,       /* of integers; floats use TSM_ACC_EXACT_SUM */
     TSM_ACC_EXACT_SUM, /* the sum without rounding, and the count */
     TSM_ACC_MIN,
     TSM_ACC_MAX,

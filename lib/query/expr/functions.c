@@ -74,14 +74,16 @@ static void add_count(struct tsm_partial *p, const int64_t *t, const void *v, si
     p->v.i = (fresh ? 0 : p->v.i) + (int64_t)n;
 }
 
-static void add_sum_integer(struct tsm_partial *p, const int64_t *t, const void *values, size_t n,
-                            bool fresh, struct tsm_arena *a)
+static unsigned __int128 total_of(enum tsm_type type, const struct tsm_partial *p)
 {
-    int64_t high;
-    uint64_t low; /* the sum of signed integers wraps around in the same way */
-    UNUSED(t), UNUSED(a);
-    tsm_sum_integers(values, n, false, &high, &low);
-    p->v.u = (fresh ? 0 : p->v.u) + low;
+    return ((unsigned __int128)(p->x.laps - (type == TSM_INTEGER && p->v.i < 0)) << 64) + p->v.u;
+}
+
+void tsm_fold_add_total(enum tsm_type type, struct tsm_partial *p, unsigned __int128 x, bool fresh)
+{
+    x += fresh ? 0 : total_of(type, p);
+    p->v.u = (uint64_t)x;
+    p->x.laps = (uint64_t)(x >> 64) + (type == TSM_INTEGER && p->v.i < 0);
 }
 
 static void begin_sum(struct tsm_partial *p, bool fresh)
@@ -115,19 +117,24 @@ static inline void add_whole(struct tsm_partial *p, int64_t high, uint64_t low, 
     p->n += n;
 }
 
-#define ADD_EXACT(name, is_signed)                                                                 \
+#define ADD_INTEGERS(name, type, add)                                                              \
     static void name(struct tsm_partial *p, const int64_t *t, const void *v, size_t n, bool fresh, \
                      struct tsm_arena *a)                                                          \
     {                                                                                              \
         int64_t high;                                                                              \
         uint64_t low;                                                                              \
-        UNUSED(t);                                                                                 \
-        tsm_sum_integers(v, n, is_signed, &high, &low);                                            \
-        add_whole(p, high, low, n, fresh, a);                                                      \
+        UNUSED(t), UNUSED(a);                                                                      \
+        tsm_sum_integers(v, n, (type) == TSM_INTEGER, &high, &low);                                \
+        add;                                                                                       \
     }
+#define ADD_SUM(name, type)  \
+    ADD_INTEGERS(name, type, \
+                 tsm_fold_add_total(type, p, (unsigned __int128)high << 64 | low, fresh))
 
-ADD_EXACT(add_mean_integer, true)
-ADD_EXACT(add_mean_unsigned, false)
+ADD_SUM(add_sum_integer, TSM_INTEGER)
+ADD_SUM(add_sum_unsigned, TSM_UNSIGNED)
+ADD_INTEGERS(add_mean_integer, TSM_INTEGER, add_whole(p, high, low, n, fresh, a))
+ADD_INTEGERS(add_mean_unsigned, TSM_UNSIGNED, add_whole(p, high, low, n, fresh, a))
 
 /* Time ascends, so a later value that is equal never replaces the first one. */
 #define ADD_EXTREME(name, type, member, BETTER, find, value_type)                           \
@@ -222,7 +229,7 @@ const struct tsm_accumulator_row tsm_accumulator_table[] = {
     [TSM_ACC_COUNT] = {TSM_LAYOUT_COUNT, TSM_USES_TOTALS,
                        .add = {add_count, add_count, add_count, add_count, add_count}},
     [TSM_ACC_SUM] = {TSM_LAYOUT_WORD, TSM_USES_TOTALS,
-                     .add = {add_float, add_sum_integer, NULL, NULL, add_sum_integer}},
+                     .add = {add_float, add_sum_integer, NULL, NULL, add_sum_unsigned}},
     [TSM_ACC_EXACT_SUM] = {TSM_LAYOUT_SUM, TSM_USES_TOTALS,
                            .add = {add_float, add_mean_integer, NULL, NULL, add_mean_unsigned}},
     [TSM_ACC_MIN] = {TSM_LAYOUT_POINT, TSM_USES_TOTALS,
@@ -278,8 +285,10 @@ bool tsm_join(enum tsm_function fn, enum tsm_type type, struct tsm_partial *acc,
     case TSM_ACC_NONE:
         break;
     case TSM_ACC_COUNT:
-    case TSM_ACC_SUM:
         acc->v.u = (fresh ? 0 : acc->v.u) + p->v.u;
+        return false;
+    case TSM_ACC_SUM:
+        tsm_fold_add_total(type, acc, total_of(type, p), fresh);
         return false;
     case TSM_ACC_EXACT_SUM:
         begin_sum(acc, fresh);
@@ -340,7 +349,8 @@ void tsm_fold_summary(enum tsm_function fn, enum tsm_type type, struct tsm_parti
         one.v.u = s->n;
         break;
     case TSM_ACC_SUM:
-        one.v.u = s->sum.whole.low;
+        tsm_fold_add_total(type, &one,
+                           (unsigned __int128)s->sum.whole.high << 64 | s->sum.whole.low, true);
         break;
     case TSM_ACC_EXACT_SUM:
         if (type != TSM_FLOAT) {

@@ -30,6 +30,7 @@ struct tsm_partial {
             union {
                 int64_t t;        /* min, max, first, last: the time of the value */
                 union tsm_num hi; /* spread: the largest value; v is the smallest */
+                uint64_t laps;    /* sum of integers: how many times 2^64 it differs from v */
             } x;
         };
         struct { /* mean, and sum of floats; an arena holds what does not fit here */
@@ -54,7 +55,7 @@ typedef void tsm_fold_add(struct tsm_partial *p, const int64_t *t, const void *v
 /* Which members of struct tsm_partial an accumulator uses. The layout also decides how it is sent
  * to other machines (query/exec/aggregate/state.h). */
 enum tsm_layout {
-    TSM_LAYOUT_WORD,    /* v, of the type of the values */
+    TSM_LAYOUT_WORD,    /* v, of the type of the values, and x.laps */
     TSM_LAYOUT_COUNT,   /* v.i */
     TSM_LAYOUT_POINT,   /* v and x.t: one of the points, chosen by a selector */
     TSM_LAYOUT_PAIR,    /* v and x.hi, of the type of the values */
@@ -113,7 +114,16 @@ void tsm_fold_summary(enum tsm_function fn, enum tsm_type type, struct tsm_parti
                       const struct tsm_summary *s, int64_t tmin, int64_t tmax, bool fresh,
                       struct tsm_arena *a);
 
-/* The result of the function. */
+/* Adds x, in two's complement, to a sum of integers. */
+void tsm_fold_add_total(enum tsm_type type, struct tsm_partial *p, unsigned __int128 x, bool fresh);
+
+static inline bool tsm_fold_overflows(enum tsm_function fn, enum tsm_type type,
+                                      const struct tsm_partial *p)
+{
+    return tsm_fold_kind(fn, type) == TSM_ACC_SUM && p->x.laps;
+}
+
+/* The result of the function, unless it overflows. */
 union tsm_num tsm_fold_value(enum tsm_function fn, enum tsm_type type, const struct tsm_partial *p);
 /* The result of the function for n > 0 values. It must be a number, and not depend on times. */
 union tsm_num tsm_fold_all(enum tsm_function fn, enum tsm_type type, const void *v, size_t n);

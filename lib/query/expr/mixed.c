@@ -5,8 +5,6 @@
 
 #include "base/banned.h"
 
-#define TOO_LARGE "a result of integer fields is too large: cast them, as in x::float"
-
 static __int128 wide(const struct tsm_cells *x, size_t i)
 {
     return x->type == TSM_UNSIGNED ? (__int128)x->v.u[i] : x->v.i[i];
@@ -35,7 +33,7 @@ int tsm_mixed_apply(enum tsm_token op, const struct tsm_cells *x, const struct t
         else if (op == TSM_OP_EITHER)
             memcpy(&out[i], no_x ? &y->v.i[yi] : &x->v.i[xi], sizeof *out);
         else if (!fits(op, wide(x, xi), wide(y, yi), &out[i]))
-            return tsm_err_set(err, TSM_EQUERY, TOO_LARGE);
+            return tsm_err_set(err, TSM_EQUERY, TSM_TOO_LARGE);
     }
     return TSM_OK;
 }
@@ -43,7 +41,7 @@ int tsm_mixed_apply(enum tsm_token op, const struct tsm_cells *x, const struct t
 #define EACH(overflows, a, b, to)                                                        \
     for (size_t i = 0, xi = 0, yi = 0; i < n; i++, xi += !x.constant, yi += !y.constant) \
         if (overflows((to) + i, (a)[xi], (b)[yi]) && !(nulls && nulls[i]))               \
-    return tsm_err_set(err, TSM_EQUERY, TOO_LARGE)
+    return tsm_err_set(err, TSM_EQUERY, TSM_TOO_LARGE)
 
 int tsm_checked_apply(enum tsm_token op, struct tsm_cells x, struct tsm_cells y, size_t n,
                       void *out, const uint8_t *nulls, struct tsm_err *err)

@@ -4,6 +4,8 @@
 
 #include "query/expr/eval.h"
 
+#define TSM_TOO_LARGE "a result of integer fields is too large: cast them, as in x::float"
+
 /* Not parsed, and never sent: the left operand, or the right one where the left has no value. */
 #define TSM_OP_EITHER TSM_TOK_COMMA
 

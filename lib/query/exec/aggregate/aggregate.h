@@ -219,6 +219,7 @@ struct tsm_agg_reducer {
     size_t call; /* its number */
     struct tsm_agg_result *out;
     bool descending;
+    bool overflows;                       /* a point does not fit into its type */
     const struct tsm_agg_wave *w;         /* of shards; or NULL */
     const struct tsm_agg_source *sources; /* subqueries; or NULL */
     size_t from, to;                      /* range of members of w, or of sources */

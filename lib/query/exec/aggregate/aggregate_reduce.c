@@ -4,6 +4,7 @@
 #include "query/exec/shards/shards_fold.h"
 
 #include "base/alloc.h"
+#include "query/expr/mixed.h"
 #include "base/banned.h"
 
 /* Also makes the points of the later calls that share the values of this one. */
@@ -40,6 +41,8 @@ static int reduce_call(struct tsm_agg_reducer *k, struct tsm_err *err)
         code = reduce_shared(*k, err);
     else if (k->c->method != TSM_AGG_NONE)
         tsm_agg_reduce_points(k);
+    if (k->overflows)
+        return tsm_err_set(err, TSM_EQUERY, TSM_TOO_LARGE);
     if (!code && k->c->call->nsteps && k->c->fn != TSM_FN_RAW)
         code = tsm_agg_transform(k, err);
     return code;

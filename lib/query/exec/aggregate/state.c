@@ -120,8 +120,7 @@ static union tsm_num number(const struct tsm_agg_state *s, enum tsm_layout layou
     }
     if (column == 1)
         return s->p[i].v;
-    return layout == TSM_LAYOUT_COUNT || layout == TSM_LAYOUT_WORD ? (union tsm_num){.u = 0}
-                                                                   : s->p[i].x.hi;
+    return layout == TSM_LAYOUT_COUNT ? (union tsm_num){.u = 0} : s->p[i].x.hi;
 }
 
 enum { MOST_PARTS = 40 }; /* a finite sum never needs more doubles */

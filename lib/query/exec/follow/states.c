@@ -64,10 +64,10 @@ bool tsm_summaries_answer(const struct tsm_run *r, const struct tsm_call *call)
 
 /* ---- joining --------------------------------------------------------------------------------- */
 
-/* The low 64 bits of a float that is a whole number. */
-static uint64_t wrapped(double v)
+/* A float that is a whole number, in two's complement. */
+static unsigned __int128 whole(double v)
 {
-    return fabs(v) < 0x1p126 ? (uint64_t)(__int128)v : 0;
+    return fabs(v) < 0x1p126 ? (unsigned __int128)(__int128)v : 0;
 }
 
 static int64_t total_count(const struct tsm_summaries *s, size_t from, size_t to)
@@ -100,7 +100,7 @@ static struct tsm_partial partial_of(struct joining *j, const struct tsm_summari
         return (struct tsm_partial){.v.i = total_count(s, from, to)};
     case TSM_ACC_SUM:
         for (size_t i = from; i < to; i++)
-            p.v.u += wrapped(sums[i]) + wrapped(rests[i]);
+            tsm_fold_add_total(j->call->type, &p, whole(sums[i]) + whole(rests[i]), false);
         return p;
     case TSM_ACC_MIN:
     case TSM_ACC_MAX:
