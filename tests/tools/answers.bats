@@ -297,6 +297,22 @@ END
         FROM (SELECT ok FROM req) AS a JOIN (SELECT n FROM req) AS b)' 2
 }
 
+@test "a field that the shards of the range lack causes no type error, and passes no comparison" {
+    put <<END
+m a=5i,u=5u,on=true,s="x" 2024-01-07
+m a=5i,b=2i,u=5u,w=2u,on=true 2024-01-08
+END
+    local day="FROM m WHERE time >= '2024-01-07' AND time < '2024-01-08'"
+    values "SELECT max(a) | max(b) FROM m WHERE $BORDER GROUP BY time(1d) fill(8)" '13 7 8'
+    values "SELECT max(a) | max(b) $day GROUP BY time(1d) fill(8)" 13
+    values "SELECT max(u) | max(w) $day GROUP BY time(1d) fill(8)" 13
+    values "SELECT max(x) FROM (SELECT max(a) | max(b) AS x $day GROUP BY time(1d) fill(8))" 13
+    values "SELECT last(s) + max(b), max(a) $day GROUP BY time(1d) fill(8)" 5
+    values 'SELECT a FROM m WHERE "on" != b + 1' ''
+    values "SELECT a $day AND \"on\" != b + 1" ''
+    values "SELECT a $day AND (\"on\" != b + 1 OR a = 5)" 5
+}
+
 requests() {
     put <<END
 m,code=200 ms=1 2024-01-01

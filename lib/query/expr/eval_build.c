@@ -189,6 +189,8 @@ static struct tsm_expr_program *operand(struct builder *b, const struct tsm_expr
 static struct tsm_expr_program *combine(struct builder *b, enum tsm_token op,
                                         struct tsm_expr_program *l, struct tsm_expr_program *r)
 {
+    if (compares(op) && (l->type == TSM_NONE || r->type == TSM_NONE))
+        return mismatch(b, op);
     /* Beside a boolean, something without a value counts as false. */
     if (l->type == TSM_NONE && r->type == TSM_BOOLEAN) {
         struct tsm_expr_program *nothing = l;

@@ -8,6 +8,7 @@
 #include "query/expr/math_call.h"
 #include "query/plan/computed.h"
 #include "query/plan/keep_names.h"
+#include "influxql/sql_form.h"
 #include "base/banned.h"
 
 /* time_weighted_mean() reads booleans beside numbers, so a field that has become a boolean keeps
@@ -38,32 +39,21 @@ static bool is_grouped_below(const struct tsm_shaper *k, struct tsm_str name)
     return k->p->nunits > 0;
 }
 
-/* fill(number) also fills the function of a field that the shards of the range lack. */
-static void type_absent_field(const struct tsm_shaper *k, const struct tsm_expr *call)
-{
-    struct tsm_expr *e = tsm_expr_is_aggregate(call) && call->u.call.nargs ? call->u.call.args[0]
-                                                                           : NULL;
-    if (e && e->kind == TSM_EXPR_VAR && !tsm_shape_is_field(e->u.var.type) &&
-        e->u.var.type != TSM_DATA_TAG && k->c->fill == TSM_FILL_NUMBER && !k->c->keeps_names)
-        e->u.var.type = TSM_DATA_FLOAT;
-}
-
-void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
+static void set_types(struct tsm_shaper *k, struct tsm_expr *e)
 {
     switch (e->kind) {
     case TSM_EXPR_BINARY:
-        tsm_shape_set_types(k, e->u.binary.lhs);
-        tsm_shape_set_types(k, e->u.binary.rhs);
+        set_types(k, e->u.binary.lhs);
+        set_types(k, e->u.binary.rhs);
         break;
     case TSM_EXPR_PAREN:
-        tsm_shape_set_types(k, e->u.paren);
+        set_types(k, e->u.paren);
         break;
     case TSM_EXPR_CALL:
         if (k->p->nrange_types)
             widen_argument(k, e);
         for (size_t i = 0; i < e->u.call.nargs; i++)
-            tsm_shape_set_types(k, e->u.call.args[i]);
-        type_absent_field(k, e);
+            set_types(k, e->u.call.args[i]);
         break;
     case TSM_EXPR_VAR:
         if (e->u.var.grouped) {
@@ -83,6 +73,37 @@ void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
         break;
     default:
         break;
+    }
+}
+
+static bool type_absent_field(void *type, const struct tsm_expr *call)
+{
+    struct tsm_expr *e = tsm_expr_is_aggregate(call) && call->u.call.nargs ? call->u.call.args[0]
+                                                                           : NULL;
+    if (e && e->kind == TSM_EXPR_VAR && !tsm_shape_is_field(e->u.var.type) &&
+        e->u.var.type != TSM_DATA_TAG)
+        e->u.var.type = *(enum tsm_data_type *)type;
+    return true;
+}
+
+static int find_type(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_data_type *type);
+
+/* fill(number) also fills the function of a field that the shards of the range lack. Such fields
+ * get the first numeric type that the expression takes, so that they cause no type error. */
+void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
+{
+    enum tsm_data_type types[] = {TSM_DATA_FLOAT, TSM_DATA_INTEGER, TSM_DATA_UNSIGNED}, result;
+    set_types(k, e);
+    if (k->c->fill != TSM_FILL_NUMBER || k->c->keeps_names ||
+        !tsm_expr_contains(e, tsm_expr_is_aggregate))
+        return;
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+        struct tsm_expr *trial = tsm_expr_copy(k->a, e);
+        tsm_expr_walk(trial, type_absent_field, &types[i]);
+        if (find_type(k, trial, &result) == TSM_OK) {
+            *e = *trial;
+            return;
+        }
     }
 }
 
@@ -162,11 +183,6 @@ static bool is_literal_number(const struct tsm_expr *e)
     return e->kind == TSM_EXPR_INTEGER || e->kind == TSM_EXPR_UNSIGNED;
 }
 
-/* influxd first asks its aggregates for the type of a call. For functions that they do not know,
- * they return the type of the first argument. Only if that is unknown, mathematical functions are
- * asked. */
-static int find_type(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_data_type *type);
-
 struct typing {
     struct tsm_shaper *k;
     int code;
@@ -190,6 +206,9 @@ static int check_sql(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_da
     return code ? code : t.code;
 }
 
+/* influxd first asks its aggregates for the type of a call. For functions that they do not know,
+ * they return the type of the first argument. Only if that is unknown, mathematical functions are
+ * asked. */
 static int check_call(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_data_type *type)
 {
     enum tsm_data_type first = TSM_DATA_UNKNOWN, second = TSM_DATA_UNKNOWN, t;
