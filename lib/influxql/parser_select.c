@@ -225,14 +225,29 @@ int tsm_parser_order_by(struct tsm_parser *p, bool *ordered, bool *named, bool *
     return parse_time_order(p, ordered, named, descending);
 }
 
+/* Release 0.7.0 reads a first key that begins with a number only in parentheses, so it gets them. A
+ * number alone is refused as by influxd: in SQL it would mean a column. */
+static int enclose_key(struct tsm_parser *p, struct tsm_lexeme first, struct tsm_expr **key)
+{
+    if ((*key)->kind != TSM_EXPR_BINARY)
+        return tsm_parser_expected(p, first, "identifier, ASC, DESC");
+    struct tsm_expr *e = tsm_expr_new(p->arena, TSM_EXPR_PAREN);
+    e->u.paren = *key;
+    e->height = (*key)->height + 1;
+    *key = e;
+    return TSM_OK;
+}
+
 static int parse_sort_keys(struct tsm_parser *p, struct tsm_select *s)
 {
     if (!tsm_parser_accept(p, TSM_TOK_ORDER))
         return TSM_OK;
     TSM_TRY(tsm_parser_require(p, TSM_TOK_BY));
-    enum tsm_token first = tsm_parser_next(p).tok;
+    struct tsm_lexeme first = tsm_parser_next(p);
+    bool number = first.tok == TSM_TOK_INTEGER || first.tok == TSM_TOK_NUMBER;
     tsm_parser_back(p);
-    if (first != TSM_TOK_IDENT && first != TSM_TOK_LPAREN && first != TSM_TOK_SUB)
+    if (!number && first.tok != TSM_TOK_IDENT && first.tok != TSM_TOK_LPAREN &&
+        first.tok != TSM_TOK_SUB)
         return parse_time_order(p, &s->ordered, &s->order_named, &s->descending);
     struct tsm_sort_key *keys = NULL;
     size_t n = 0, cap = 0;
@@ -240,6 +255,8 @@ static int parse_sort_keys(struct tsm_parser *p, struct tsm_select *s)
     do {
         TSM_GROW(keys, n + 1, cap);
         rc = tsm_parser_expr(p, &keys[n].expr);
+        if (rc == TSM_OK && number && n == 0)
+            rc = enclose_key(p, first, &keys->expr);
         keys[n++].descending = rc == TSM_OK && !tsm_parser_accept(p, TSM_TOK_ASC) &&
                                tsm_parser_accept(p, TSM_TOK_DESC);
     } while (rc == TSM_OK && tsm_parser_accept(p, TSM_TOK_COMMA));
