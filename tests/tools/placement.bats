@@ -63,6 +63,20 @@ split() {
     [ "$(jq '.results[0].series[0].values | length' body)" = 11 ]
 }
 
+@test "LIMIT keeps the order of a split measurement's rows that tie in value and time" {
+    local all='SELECT a, host FROM s ORDER BY a DESC' limit
+    split
+    for time in 1 2 3 4 5 6; do
+        put 204 2 '' "$(seq 12 | awk -v t="$time" '{print "s,host=h" $1, "a=" $1 * t % 7 % 3, t}')"
+    done
+    must 2 "$all"
+    jq -c '.results[0].series[0].values[]' body >whole
+    for limit in 1 2 3 5 8 13 21 34; do
+        must 2 "$all LIMIT $limit"
+        jq -c '.results[0].series[0].values[]' body | diff - <(head -n "$limit" whole)
+    done
+}
+
 @test "a full disk shows in the status of each group" {
     two_groups
     stop 1

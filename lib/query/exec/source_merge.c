@@ -290,6 +290,8 @@ static inline bool item_less(struct tsm_source_merge *m, const size_t *i, const 
     if (tx != ty)
         return down ? tx > ty : tx < ty;
     int c = m->sorted ? tsm_tie_compare(tsm_tie_strings(m->r->shape), tie_string, m, x, y) : 0;
+    /* The heap's own choice depends on earlier rows, which a machine may leave out for LIMIT. */
+    c = c || m->r->subqueries ? c : *i < *j ? -1 : 1;
     return down ? c > 0 : c < 0;
 }
 
