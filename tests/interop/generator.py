@@ -8,6 +8,7 @@ on the order of addition.
 import copy
 import itertools
 import random
+import re
 
 SECOND = 10**9
 MINUTE = 60 * SECOND
@@ -182,6 +183,10 @@ class World:
             yield [p for p in (step[2] if step[0] == "write" else [])
                    if not any(p.startswith(keys) and a <= time_of(p) < b for keys, a, b in later)]
 
+    def stores(self, row, start, end):
+        """Whether the shard with these bounds has a row of the model."""
+        return start <= row.time < end
+
     def query(self):
         return Query(self).text()
 
@@ -197,6 +202,7 @@ class AgedWorld(World):
         super().__init__(seed)
         rng = self.rng
         self.policies = [""]
+        self.homes = {}  # (series, time): the shards that got it, as (end, start)
         for m in self.measurements:
             m.rows, hours = rng.choice([(20, 7), (40, 7), (60, 2), (90, 1)])
             m.step = hours * HOUR
@@ -205,7 +211,12 @@ class AgedWorld(World):
             m.later_types = {f: rng.choice(sorted(FIELDS.values()))
                              for f in m.fields if rng.random() < 0.35}
 
-    def note_ties(self, batches, hours):
+    def stores(self, row, start, end):
+        m = next((m for m in self.measurements if m.title == row.name), None)
+        return (end, start) in self.homes[m.key(row.tags), row.time] if m else (
+            super().stores(row, start, end))
+
+    def note_shards(self, batches, hours):
         shards, owners = [], {}
         for number, batch in enumerate(batches):
             width = hours[min(number, 2)] * HOUR
@@ -218,6 +229,8 @@ class AgedWorld(World):
                 for p, m in itertools.product(batch, self.measurements):
                     if p.startswith(m.key({})) and time_of(p) // self.slot == slot:
                         m.tied |= owners.setdefault((m, time_of(p)), shard) != shard
+                        series = re.split(r"(?<!\\) ", p)[0]
+                        self.homes.setdefault((series, time_of(p)), set()).add(shard)
 
     def periods(self):
         rng = self.rng
@@ -239,7 +252,7 @@ class AgedWorld(World):
         # equal times depend on the groups. So influxd makes all of them.
         batches[2] += ["clock f=1 %d" % t
                        for t in range((days[0] - 1) * DAY + 99, (days[-1] + 2) * DAY, self.slot)]
-        self.note_ties(batches, hours)
+        self.note_shards(batches, hours)
         write = [("write", "", batch) for batch in batches]
         return ([alter[0], write[0], alter[1], write[1]],
                 [alter[2], write[2], ("run", self.delete())],

@@ -33,6 +33,7 @@ FIELD = re.compile(r'(?<!\\)([ ,]\w)=("(\\.|[^"])*"|[^, ]+)')
 NOT_EXECUTED = {"error": "not executed"}
 GO_TYPES = {"IntegerLiteral": "an integer", "NumberLiteral": "a float", "StringLiteral": "a string",
             "DurationLiteral": "a duration", "VarRef": "a field or tag"}
+NO_COMPARISON = "invalid tag comparison: write one as in host = 'a'"  # influxd dumps the term
 NEGATIVE_ZERO = re.compile(rb"(?<=,)-0(?=[,\]])")
 
 
@@ -111,7 +112,7 @@ class Reference:
 
     @functools.cached_property
     def tables(self):
-        return tables_of(self.server)
+        return tables_of(self.server, self.world)
 
     def twin(self, flat):
         """Another influxd, which never had the deleted points. Its index is tsi1, which knows the
@@ -134,7 +135,7 @@ class Reference:
         return self.twins[flat]
 
 
-def tables_of(server):
+def tables_of(server, world):
     """All points, for the model. No shard spans MONDAY, when fields change their types."""
     groups = ask(server, "SHOW SHARD GROUPS")["series"][0]["values"]
     spans = [(g[2], *(nanoseconds("'%s'" % t) for t in g[3:5])) for g in groups if g[1] == "d"]
@@ -145,7 +146,7 @@ def tables_of(server):
             policy, quote(title), side, MONDAY)
         for series in ask(server, text).get("series", []):
             points[policy, title] += rows_of(series)
-    return {key: (found, [Shard(start, end, types_of(found, start, end))
+    return {key: (found, [Shard(start, end, types_of(world, found, start, end))
                           for policy, start, end in spans if policy == key[0]])
             for key, found in sorted(points.items())}
 
@@ -157,8 +158,8 @@ def rows_of(series):
         yield Row(series["name"], time, tags, values, str(tags))
 
 
-def types_of(points, start, end):
-    return {pair for row in points if start <= row.time < end for pair in (
+def types_of(world, points, start, end):
+    return {pair for row in points if world.stores(row, start, end) for pair in (
         *((key, type(value)) for key, value in row.values.items()),
         *((key, TAG) for key in row.tags))}
 
@@ -293,6 +294,8 @@ CLASSES = {
     "percentile": lambda s, theirs, world: has_call(s, "percentile"),
     "ties": lambda s, theirs, world: has_call(s, "mode|first|last"),
     "quotients in a condition": lambda s, theirs, world: " / " in s.where,
+    "null beside a boolean": lambda s, theirs, world: re.search(r"= \w+ \+ ", s.where) and any(
+        "boolean" in m.later_types.values() for m in world.measurements),
     "fill": lambda s, theirs, world: re.search(r"\d|previous", s.fill),
     "1.6: abs": lambda s, theirs, world: "abs(" in str(s),
     "1.6: descending": lambda s, theirs, world: s.order == "DESC" and has_call(
@@ -439,9 +442,9 @@ class Statement:
         if self.select and self.reference.relayed:
             return (INFLUXD, "") if agrees else self.judge_random(result)
         refused = "error" in self.theirs and "wrong types" not in self.classes
-        if refused and "*influxql." in self.theirs["error"]:
+        if refused and re.search(r"[*&]influxql\.", self.theirs["error"]):
             text = re.sub(r"\*influxql\.(\w+)", lambda m: GO_TYPES.get(m[1], "an expression"),
-                          self.theirs["error"])
+                          re.sub(r"^&influxql\.\w+\{.*\}$", NO_COMPARISON, self.theirs["error"]))
             return (REPHRASED, "Go's names") if result == {"error": text} else None
         if agrees and (refused or not self.classes):
             return INFLUXD, ""

@@ -131,6 +131,9 @@ class Level:
             tag for node in map(parse, select.tags)
             for tag in ([node.text] if node.op == "name" else self.matching(node, self.tags))})
         self.columns = self.named([c for text in items(select.columns) for c in self.expand(text)])
+        if values.is_number(self.fill):
+            self.columns = [c._replace(node=self.with_absent_integers(c.node))
+                            for c in self.columns]
         if model.apart:
             self.columns = [c._replace(node=self.excused(c.node)) for c in self.columns]
         found = [leaf for column in self.columns for leaf in leaves(column.node)]
@@ -191,7 +194,7 @@ class Level:
     def stored_types(self):
         """The range decides, but a float before it keeps its fraction."""
         wide, asked = {}, {}
-        for found, times in ((wide, self.reach), (asked, self.asked)):
+        for found, times in ((wide, self.reach), (asked, self.stated)):
             for types in self.all_types(*times).values():
                 for name, kinds in types.items():
                     found[name] = min(*kinds, found.get(name), key=PRECEDENCE.index)
@@ -209,6 +212,15 @@ class Level:
         """The columns for an outer wildcard. A selected tag is one, whatever that groups by."""
         found = collections.Counter(column.name for column in self.columns)
         return found - collections.Counter(self.picked_tags())
+
+    def with_absent_integers(self, column):
+        """fill() gives a function of an absent field a float, unless its column needs integers."""
+        def cast(node):
+            if is_call(node) and node.args[0].op == "name" and not self.type_of(node.args[0]):
+                return node._replace(args=(node.args[0]._replace(args=(int,)), *node.args[1:]))
+            return node if node.op in ("name", "value") else node._replace(
+                args=tuple(map(cast, node.args)))
+        return cast(column) if any(n.op in values.BITS for n in values.walk(column)) else column
 
     def excused(self, node):
         """Of one of several measurements: a column reads floats if it cannot take other types."""
