@@ -243,6 +243,8 @@ def type_of(node, type_of_leaf):
         return type_of_leaf(node)
     if node.op == "value":
         return type(node.text)
+    if node.op == "call" and (first := type_of(node.args[0], type_of_leaf)) in (str, bool):
+        return first  # as in influxd, although it has no values
     kinds = {type_of(part, type_of_leaf) for part in node.args}
     if kinds <= {int} and node.op != "/" and (node.op != "call" or node.text in EXACT_MATH):
         return int

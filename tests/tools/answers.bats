@@ -465,6 +465,18 @@ END
     values "SELECT last(v) FROM heat WHERE time >= '2024-01-08'" off
 }
 
+@test "a pattern that matches one measurement is refused like its name, if a function looks back" {
+    put <<END
+m v=1i 2024-01-07
+m v="on" 2024-01-08
+END
+    local range="WHERE time >= '2024-01-08' AND time < '2024-01-10' GROUP BY time(1d)"
+    refuses <<END
+SELECT difference(mean(v)) FROM m $range # mean() takes numbers
+SELECT difference(mean(v)) FROM /m/ $range # mean() takes numbers
+END
+}
+
 # bats test_tags=quick
 @test "a sum is refused while a file is missing" {
     printf 'm v=%s\n' '1 2024-01-01' '2 2024-01-08' | put

@@ -132,8 +132,9 @@ static int narrow(struct tsm_arena *a, const struct tsm_select *s, struct tsm_st
     return TSM_OK;
 }
 
-static int run_measurement(const struct tsm_each *e, struct tsm_str name, struct tsm_sink *sink,
-                           struct tsm_err *err)
+/* n: how many measurements the statement reads. */
+static int run_measurement(const struct tsm_each *e, struct tsm_str name, size_t n,
+                           struct tsm_sink *sink, struct tsm_err *err)
 {
     struct tsm_arena arena = {0};
     struct tsm_select *one;
@@ -142,7 +143,7 @@ static int run_measurement(const struct tsm_each *e, struct tsm_str name, struct
         struct tsm_compiled c = {0};
         one->slimit = one->soffset = 0;
         code = tsm_compile(&arena, one, e->q->opt, &c, err);
-        c.one_of_several = true;
+        c.one_of_several = n > 1 || !e->together;
         c.no_selector = c.no_selector || (e->together && !e->together->shape->selector);
         code = code ? code : tsm_shift_plan(&c, e->q->opt->now, err);
         code = code ? code : e->select(e->q, &c, sink, err);
@@ -185,12 +186,12 @@ int tsm_each_measurement(const struct tsm_each *e, const struct tsm_compiled *c,
     if (!code && n > 1 && !q->into && !q->opt->own_columns) {
         code = e->together ? tsm_each_describe(e->together, &common.sink, err) : TSM_OK;
         for (size_t i = 0; i < n && !code; i++)
-            code = run_measurement(e, names[i], &common.sink, err);
+            code = run_measurement(e, names[i], n, &common.sink, err);
         tsm_common_columns_pass_to(&common, sink);
         w.next = &common.sink;
     }
     for (size_t i = 0; i < n && w.number < w.limit && !code; i++) {
-        code = run_measurement(e, names[c->descending ? n - 1 - i : i], &w.sink, err);
+        code = run_measurement(e, names[c->descending ? n - 1 - i : i], n, &w.sink, err);
         if (code == TSM_EQUERY && q->into) { /* the other measurements are still stored */
             *q->into = *err;
             code = tsm_control_check(q->opt->control, 0, err);
