@@ -1,11 +1,14 @@
 /* store/read/key_facts.c: answers from indexes, summaries and the heads of columns. */
 #include "store/read/key_facts.h"
 
+#include "base/alloc.h"
 #include "format/tsm_reader_end.h"
 #include "format/tsm_reader_warm.h"
 #include "store/disk/log.h"
 #include "store/read/live.h"
 #include "base/banned.h"
+
+enum { ENDS_AHEAD = 24 }; /* keys that are prefetched */
 
 static int64_t min_of(int64_t a, int64_t b)
 {
@@ -254,16 +257,13 @@ static bool end_in_file(const struct tsm_reader *r, size_t key, struct end *e, u
     return true;
 }
 
-bool tsm_key_end(const struct tsm_shard *s, size_t key, int64_t tmin, int64_t tmax, bool last,
-                 int64_t *t, uint64_t *value)
+static inline bool find_end(const struct tsm_shard *s, size_t key, const struct tsm_key_view *v,
+                            bool last, int64_t *t, uint64_t *value)
 {
     struct tsm_place single;
     size_t n;
     const struct tsm_place *p = tsm_stored_places(s, key, &single, &n);
-    const struct tsm_key_view *v = s->live ? tsm_live_view(s, key) : NULL;
     struct end e = {.last = last};
-    if (v && tsm_live_check(s, NULL) != TSM_OK)
-        return false;
     for (size_t i = v ? v->n : 0; i-- > 0;)
         if (!end_in_memory(&v->columns[i], &e, value))
             return false;
@@ -271,7 +271,15 @@ bool tsm_key_end(const struct tsm_shard *s, size_t key, int64_t tmin, int64_t tm
         if (p[i].file == s->nfiles || !end_in_file(s->files[p[i].file], p[i].position, &e, value))
             return false;
     *t = e.t;
-    return e.found && e.t >= tmin && e.t <= tmax;
+    return e.found;
+}
+
+bool tsm_key_end(const struct tsm_shard *s, size_t key, int64_t tmin, int64_t tmax, bool last,
+                 int64_t *t, uint64_t *value)
+{
+    const struct tsm_key_view *v = s->live ? tsm_live_view(s, key) : NULL;
+    return (!v || tsm_live_check(s, NULL) == TSM_OK) && find_end(s, key, v, last, t, value) &&
+           *t >= tmin && *t <= tmax;
 }
 
 bool tsm_key_end_as(const struct tsm_shard *s, size_t key, enum tsm_type type,
@@ -282,4 +290,46 @@ bool tsm_key_end_as(const struct tsm_shard *s, size_t key, enum tsm_type type,
                tsm_key_end(s, key, range.tmin, range.tmax, last, t, value);
     return tsm_reader_end(s->files[0], key, last, t, value) == type && type != TSM_NONE &&
            *t >= range.tmin && *t <= range.tmax && !is_cut(s->files[0], key);
+}
+
+/* For a shard that has one file and nothing else. */
+static void ends_in_file(const struct tsm_reader *r, const uint32_t *keys, size_t n, bool last,
+                         struct tsm_key_edge *out)
+{
+    for (size_t i = 0; i < n; i++)
+        tsm_reader_warm_place(r, keys[i]);
+    for (size_t i = 0; i < n && i < ENDS_AHEAD; i++)
+        tsm_reader_warm_last(r, keys[i]);
+    for (size_t i = 0; i < n; i++) {
+        if (i + ENDS_AHEAD < n)
+            tsm_reader_warm_last(r, keys[i + ENDS_AHEAD]);
+        enum tsm_type type = tsm_reader_end(r, keys[i], last, &out[i].t, &out[i].value);
+        out[i].type = is_cut(r, keys[i]) ? TSM_NONE : type;
+    }
+}
+
+void tsm_keys_ends(const struct tsm_shard *s, const uint32_t *keys, size_t n, bool last, bool peek,
+                   struct tsm_key_edge *out)
+{
+    if (!s->places && !s->live) {
+        ends_in_file(s->files[0], keys, n, last, out);
+        return;
+    }
+    const struct tsm_key_view **own = peek && s->nhomes ? tsm_live_peek(s, keys, n) : NULL;
+    bool readable = tsm_live_check(s, NULL) == TSM_OK;
+    for (size_t i = 0; i < n && (!own || s->nfiles); i++)
+        tsm_key_warm_place(s, keys[i]);
+    for (size_t i = 0; i < n + ENDS_AHEAD; i++) {
+        if (i < n && own && own[i]->n)
+            __builtin_prefetch(own[i]->columns[own[i]->n - 1].tail);
+        if (i < n && (!own || s->nfiles))
+            tsm_key_warm_last(s, keys[i]);
+        if (i < ENDS_AHEAD)
+            continue;
+        size_t k = i - ENDS_AHEAD, key = keys[k];
+        const struct tsm_key_view *v = own ? own[k] : s->live ? tsm_live_view(s, key) : NULL;
+        bool known = readable && find_end(s, key, v, last, &out[k].t, &out[k].value);
+        out[k].type = known ? tsm_shard_key_type(s, key) : TSM_NONE;
+    }
+    tsm_free((void *)own);
 }

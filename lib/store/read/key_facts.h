@@ -26,6 +26,17 @@ bool tsm_key_end(const struct tsm_shard *shard, size_t key, int64_t tmin, int64_
 /* The same, and false if the key has another type. */
 bool tsm_key_end_as(const struct tsm_shard *s, size_t key, enum tsm_type type,
                     struct tsm_span range, bool last, int64_t *t, uint64_t *value);
+
+struct tsm_key_edge {
+    int64_t t;
+    uint64_t value;
+    enum tsm_type type; /* TSM_NONE: the blocks have to be read */
+};
+/* The last or first values of n keys, whatever their times. peek: memory is read by
+ * tsm_live_peek(), so other reads of these keys may see another moment. */
+void tsm_keys_ends(const struct tsm_shard *s, const uint32_t *keys, size_t n, bool last, bool peek,
+                   struct tsm_key_edge *out);
+
 /* A hint that its last value is asked for soon. */
 void tsm_key_warm_last(const struct tsm_shard *s, size_t key);
 /* Prefetches what tsm_key_warm_last() reads first. */

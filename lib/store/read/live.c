@@ -111,7 +111,8 @@ struct turn {
         const void *column; /* to prefetch */
     } * keys;
     size_t n;
-    char *room; /* for their views */
+    char *room;                      /* for their views */
+    const struct tsm_key_view **own; /* gets the views; NULL: the shard keeps them */
     /* the series that was looked at last */
     const struct tsm_mem_series *series;
     const struct tsm_slice_before *before;
@@ -173,10 +174,9 @@ static const struct tsm_key_view *make_view(struct turn *t, size_t key)
     return view;
 }
 
-/* Takes the memory beforehand, so that the writer does not wait for it. */
-static void make_room(struct turn *t)
+/* The bytes of the views. Also prefetches their series. */
+static size_t measure_room(const struct turn *t)
 {
-    enum { SMALL_PAGE = 4096 };
     const struct tsm_shard *s = t->s;
     size_t size = t->n * sizeof(struct tsm_key_view);
     for (size_t k = 0; k < t->n; k++)
@@ -185,6 +185,15 @@ static void make_room(struct turn *t)
             __builtin_prefetch(series);
             size += series ? sizeof(struct tsm_column) : 0;
         }
+    return size;
+}
+
+/* Takes the memory beforehand, so that the writer does not wait for it. */
+static void make_room(struct turn *t)
+{
+    enum { SMALL_PAGE = 4096 };
+    const struct tsm_shard *s = t->s;
+    size_t size = measure_room(t);
     tsm_turn_lock(&s->views->mutex);
     for (size_t k = 0; k < t->n; k++)
         make_page(s->views, t->keys[k].slot);
@@ -204,8 +213,7 @@ static _Atomic(const struct tsm_key_view *) *place_of(const struct tsm_live_view
 static void copy_keys(struct turn *t)
 {
     const struct tsm_shard *s = t->s;
-    make_room(t);
-    for (size_t k = 0; k < t->n; k++)
+    for (size_t k = 0; k < t->n && !t->own; k++)
         __builtin_prefetch(place_of(s->views, t->keys[k].slot), 1);
     tsm_turn_take(s->live->turn);
     for (size_t i = 0; i < s->nhomes; i++)
@@ -217,11 +225,31 @@ static void copy_keys(struct turn *t)
     for (size_t k = 0; k < t->n; k++) {
         if (k + AHEAD < t->n)
             __builtin_prefetch(t->keys[k + AHEAD].column);
-        _Atomic(const struct tsm_key_view *) *to = place_of(s->views, t->keys[k].slot);
-        if (!atomic_load_explicit(to, memory_order_relaxed))
-            atomic_store_explicit(to, make_view(t, t->keys[k].key), memory_order_release);
+        _Atomic(const struct tsm_key_view *) *to = t->own ? NULL
+                                                          : place_of(s->views, t->keys[k].slot);
+        if (to && atomic_load_explicit(to, memory_order_relaxed))
+            continue;
+        const struct tsm_key_view *view = make_view(t, t->keys[k].key);
+        if (to)
+            atomic_store_explicit(to, view, memory_order_release);
+        else
+            t->own[k] = view;
     }
     tsm_turn_give(s->live->turn);
+}
+
+const struct tsm_key_view **tsm_live_peek(const struct tsm_shard *s, const uint32_t *keys, size_t n)
+{
+    struct turn t = {.s = s, .keys = tsm_realloc_array(NULL, n, sizeof *t.keys), .n = n};
+    for (size_t k = 0; k < n; k++) {
+        t.keys[k].key = keys[k];
+        __builtin_prefetch(&s->homes[keys[k] * s->nhomes]);
+    }
+    t.own = tsm_alloc(n * sizeof(void *) + measure_room(&t));
+    t.room = (char *)(t.own + n);
+    copy_keys(&t);
+    tsm_free(t.keys);
+    return t.own;
 }
 
 /* ---- which ones ---- */
@@ -244,6 +272,7 @@ static size_t copy_series(const struct tsm_shard *s, const struct tsm_live_serie
             __builtin_prefetch(&s->homes[key * s->nhomes]);
         }
     }
+    make_room(&t);
     copy_keys(&t);
     tsm_free(t.keys);
     return done;

@@ -118,6 +118,10 @@ enum { TSM_LIVE_SERIES = 32 };
  * many others as take little time. Their waits for the lock and for memory are shared. */
 void tsm_live_copy(const struct tsm_shard *s, const struct tsm_live_series *series, size_t n);
 const struct tsm_key_view *tsm_live_copy_key(const struct tsm_shard *s, size_t key);
+/* Copies n keys at one moment, for the caller alone: tsm_free() of the result ends the views. Other
+ * reads may see another moment. Memory must have some of the shard (s->nhomes). */
+const struct tsm_key_view **tsm_live_peek(const struct tsm_shard *s, const uint32_t *keys,
+                                          size_t n);
 
 /* SIZE_MAX: the key has none. */
 static inline size_t tsm_live_slot(const struct tsm_live_views *v, size_t key)

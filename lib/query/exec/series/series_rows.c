@@ -264,23 +264,6 @@ void tsm_row_reader_warm(const struct tsm_row_reader *r, const struct tsm_unit *
     warm(r, u, shard, descending ? s - near : s + near, filter, tsm_key_warm_last);
 }
 
-void tsm_unit_warm_field(const struct tsm_plan *p, const struct tsm_unit *u, size_t s, size_t field,
-                         bool descending)
-{
-    const size_t step = 4; /* series */
-    if (field == 0)
-        tsm_unit_copy_ahead(p, u, s, field, descending);
-    if ((descending ? s : u->nseries - 1 - s) < 4 * step)
-        return;
-    const uint32_t *key = &u->keys[s * p->nfields + field];
-    ptrdiff_t ahead = (descending ? -1 : 1) * (ptrdiff_t)(step * p->nfields);
-    __builtin_prefetch(&key[4 * ahead]);
-    if (key[2 * ahead] != TSM_NO_KEY)
-        tsm_key_warm_place(u->shard, key[2 * ahead]);
-    if (key[ahead] != TSM_NO_KEY)
-        tsm_key_warm_last(u->shard, key[ahead]);
-}
-
 static void enter_series(struct tsm_row_reader *r, const struct tsm_unit *u, size_t s,
                          struct tsm_span range)
 {

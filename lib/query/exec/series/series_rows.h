@@ -42,9 +42,6 @@ void tsm_unit_copy_ahead(const struct tsm_plan *p, const struct tsm_unit *u, siz
  * index, so each would wait for memory. */
 void tsm_row_reader_warm(const struct tsm_row_reader *r, const struct tsm_unit *u, size_t s,
                          bool descending);
-/* The same for one field. Spread between the work on fields, hints wait less for each other. */
-void tsm_unit_warm_field(const struct tsm_plan *p, const struct tsm_unit *u, size_t s, size_t field,
-                         bool descending);
 
 /* One of these three may follow the start. n is at least 1. */
 void tsm_row_reader_limit(struct tsm_row_reader *r, size_t n); /* only the first n rows are given */

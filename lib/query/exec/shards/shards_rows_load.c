@@ -8,6 +8,7 @@
 #include "base/parallel.h"
 #include "query/exec/series/prefetch.h"
 #include "query/exec/series/series_field.h"
+#include "query/exec/shards/shards_rows_edge.h"
 #include "query/exec/ties.h"
 #include "store/read/key_blocks.h"
 #include "store/read/key_facts.h"
@@ -331,56 +332,43 @@ static int load_one(struct loading *g, struct tsm_row_reader *reader,
     return load_first(g, reader, in, st, range, 1, err);
 }
 
-/* Puts the first row in the order of the answer behind those of the store, without a scan. False:
- * the fields end at different times, or their summaries do not tell. */
-static bool find_edge(struct loading *g, const struct tsm_raw_input *in, struct tsm_raw_store *st,
-                      struct tsm_span range)
+/* Appends a row from tsm_raw_edges_row(). */
+static void append_edge(struct loading *g, const struct tsm_key_edge *e, struct tsm_raw_store *st)
 {
-    const struct tsm_plan *p = g->l->r->plan;
-    const struct tsm_unit *u = in->unit;
-    const uint32_t *keys = &u->keys[(size_t)in->series * p->nfields];
-    bool down = g->l->r->c->descending;
-    if (u->series[in->series].filter != TSM_NO_FILTER)
-        return false;
     reserve(g, st, st->n + 1);
-    for (size_t f = 0; f < p->nfields; f++) {
+    st->t[st->n] = e->t;
+    for (size_t f = 0; f < g->l->r->plan->nfields; e += g->l->wanted[f++]) {
         struct tsm_raw_column *c = &st->columns[f];
-        enum tsm_type type = tsm_type_of(p->fields[f].type);
-        uint64_t value;
         if (!g->l->wanted[f])
             continue;
-        tsm_unit_warm_field(p, u, in->series, f, down);
-        if (keys[f] == TSM_NO_KEY ||
-            !tsm_key_end_as(u->shard, keys[f], type, range, down, &st->t[st->n], &value))
-            return false;
-        range.tmin = range.tmax = st->t[st->n];
-        if (type == TSM_BOOLEAN)
-            ((uint8_t *)c->values)[st->n] = value != 0;
+        if (e->type == TSM_BOOLEAN)
+            ((uint8_t *)c->values)[st->n] = e->value != 0;
         else
-            ((uint64_t *)c->values)[st->n] = value;
+            ((uint64_t *)c->values)[st->n] = e->value;
         append_nulls(st, c, NULL, 1);
     }
-    return g->l->nwanted != 0;
+    st->n++;
+    st->uncounted++;
 }
 
+/* edge: its only row that is needed, or NULL. */
 static int load_input(struct loading *g, struct tsm_row_reader *reader,
                       const struct tsm_raw_segment *seg, struct tsm_raw_input *in,
-                      struct tsm_raw_store *st, struct tsm_err *err)
+                      const struct tsm_key_edge *edge, struct tsm_raw_store *st,
+                      struct tsm_err *err)
 {
     struct tsm_span range = {seg->tmin, seg->tmax};
     size_t most = g->l->most;
     in->store = st;
     in->first = st->n;
-    bool found = !in->only && most == 1 && find_edge(g, in, st, range);
-    if (!in->only && !found)
+    if (!in->only && !edge)
         tsm_row_reader_warm(reader, in->unit, in->series, g->l->r->c->descending);
     int code;
     if (in->only) {
         code = load_only(g, reader, in, st, range, err);
-    } else if (found) {
+    } else if (edge) {
         code = tsm_control_check(g->l->r->plan->control, g->l->nwanted, err);
-        st->n++;
-        st->uncounted++;
+        append_edge(g, edge, st);
     } else if (most && g->l->r->c->descending) {
         code = load_last(g, reader, in, st, range, most, err);
     } else {
@@ -465,33 +453,49 @@ static int load_merged(struct loading *g, struct tsm_row_reader *reader,
     return code;
 }
 
+/* Takes the next input of a task that has one. */
+static struct tsm_raw_input *take_input(const struct loading *g, struct task *task)
+{
+    for (; task->input == g->due[task->segment]->ninputs; task->input = 0)
+        task->segment++;
+    task->count--;
+    return &g->due[task->segment]->inputs[task->input++];
+}
+
+static void find_edges(const struct loading *g, struct task task, struct tsm_raw_edges *e)
+{
+    tsm_raw_edges_begin(e, g->l);
+    for (bool more = true; more && task.count;) {
+        const struct tsm_raw_input *in = take_input(g, &task);
+        more = tsm_raw_edges_add(e, g->due[task.segment], in);
+    }
+    tsm_raw_edges_find(e);
+}
+
 static int load_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
 {
     struct loading *g = ctx;
     struct tsm_raw_loader *l = g->l;
+    struct tsm_raw_store *st = g->stores[number];
     struct task task = g->tasks[number];
+    struct tsm_raw_edges edges = {0};
     (void)slot;
     if (!l->readers[thread])
         l->readers[thread] = tsm_row_reader_new(l->r, l->r->filters);
     int code = TSM_OK;
     while (task.count && !code) {
+        if (l->most == 1 && edges.next == edges.ninputs)
+            find_edges(g, task, &edges);
+        struct tsm_raw_input *in = take_input(g, &task);
         struct tsm_raw_segment *seg = g->due[task.segment];
-        if (task.input == seg->ninputs) {
-            task.segment++;
-            task.input = 0;
-            continue;
-        }
-        if (seg->merge)
-            code = load_merged(g, l->readers[thread], seg, task.input, g->stores[number], err);
-        else
-            code = load_input(g, l->readers[thread], seg, &seg->inputs[task.input],
-                              g->stores[number], err);
-        task.input++;
-        task.count--;
+        const struct tsm_key_edge *edge = l->most == 1 ? tsm_raw_edges_row(&edges, seg) : NULL;
+        code = seg->merge ? load_merged(g, l->readers[thread], seg, task.input - 1, st, err)
+                          : load_input(g, l->readers[thread], seg, in, edge, st, err);
     }
-    if (g->stores[number]->n && !g->stores[number]->sparse.n)
-        resize(g, g->stores[number], g->stores[number]->n);
-    return code ? code : count_rows(g, g->stores[number]->uncounted);
+    tsm_raw_edges_release(&edges);
+    if (st->n && !st->sparse.n)
+        resize(g, st, st->n);
+    return code ? code : count_rows(g, st->uncounted);
 }
 
 /* ---- ordering -------------------------------------------------------------------------------- */
