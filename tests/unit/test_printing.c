@@ -159,6 +159,22 @@ static void whole_series_at_once(void **state)
           0);
 }
 
+static void whole_series_within_their_limit(void **state)
+{
+    static const char *const within[] = {
+        "SELECT * FROM short GROUP BY host ORDER BY time DESC LIMIT 1",
+        "SELECT i FROM short GROUP BY host",
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof within / sizeof *within; i++) {
+        check(within[i], compact, ALL, 0);
+        assert_in_range(whole_series, SHORT_SERIES * 9 / 10, SHORT_SERIES);
+    }
+    check("SELECT i FROM short, short GROUP BY host LIMIT 3", compact, ALL, 0);
+    check("SELECT i FROM weeks GROUP BY host", compact, ALL, 0); /* a group has two shards */
+    check("SELECT i FROM short GROUP BY host LIMIT 1 SLIMIT 700 SOFFSET 200", compact, ALL, 0);
+}
+
 static void rows_that_change_later(void **state)
 {
     (void)state;
@@ -180,7 +196,15 @@ static void error_in_the_middle(void **state)
 {
     (void)state;
     check("SELECT i FROM m", compact, ALL, 100000);
-    check("SELECT * FROM m GROUP BY host LIMIT 5", compact, ALL, 1);
+    check("SELECT * FROM m GROUP BY host LIMIT 5", (struct tsm_result_options){.pretty = true}, ALL,
+          1);
+    /* Whole series are given many at a time, so this answer may end a few of them later. */
+    struct client killed = {.kill_at = 1};
+    assert_int_equal(ask(&killed, "SELECT * FROM short GROUP BY host LIMIT 5", compact, 5),
+                     TSM_EQUERY);
+    assert_in_range(whole_series, 1, SHORT_SERIES / 2);
+    assert_non_null(strstr(tsm_buf_cstr(&killed.text), "}],\"error\":"));
+    tsm_buf_release(&killed.text);
 }
 
 static int set_up(void **state)
@@ -219,6 +243,7 @@ int main(void)
         cmocka_unit_test(rows_of_short_series),
         cmocka_unit_test(aggregates),
         cmocka_unit_test(whole_series_at_once),
+        cmocka_unit_test(whole_series_within_their_limit),
     };
     return cmocka_run_group_tests(tests, set_up, remove_temp);
 }

@@ -55,12 +55,19 @@ struct tsm_select_output {
     int (*end_series)(struct tsm_select_output *o, struct tsm_err *err);
     void (*free)(struct tsm_select_output *o);
     const struct tsm_sink *prints; /* take() accepts what its printers have made; or NULL */
-    struct tsm_sink
-        *unchanged; /* gets all series as they are, so it may get them directly; or NULL */
+    /* Gets series as they are, so it may get them directly; or NULL. See tsm_passes_unchanged(). */
+    struct tsm_sink *unchanged;
+    uint64_t most_rows; /* of such a series; 0: any number */
     /* rows of several series may alternate; if not, all rows of a series come one after the
      * other */
     bool mixed;
 };
+
+/* Whether a whole series of so many rows may go to o->unchanged. */
+static inline bool tsm_passes_unchanged(const struct tsm_select_output *o, size_t rows)
+{
+    return o->unchanged && (!o->most_rows || rows <= o->most_rows);
+}
 
 /* Makes the output that gives the statement's answer to sink. The caller keeps sink. */
 struct tsm_select_output *tsm_answer_new(struct tsm_sink *sink);

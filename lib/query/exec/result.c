@@ -273,6 +273,10 @@ struct tsm_select_output *tsm_result_new(struct tsm_run *r, struct tsm_select_ou
         k->ranking = tsm_ranking_new(r);
     else if (!c->having && !c->written->offset && !k->output.mixed)
         k->output.prints = next->prints;
+    if (k->output.prints && !k->slimit.most && !k->slimit.offset && !next->most_rows) {
+        k->output.unchanged = next->unchanged;
+        k->output.most_rows = (uint64_t)c->written->limit;
+    }
     k->spaces = tsm_calloc(c->nkeys + 1, sizeof(struct tsm_program_space *));
     for (size_t i = 0; i <= c->nkeys; i++)
         k->spaces[i] = tsm_program_space_new();

@@ -277,9 +277,11 @@ static int give_rest(struct waves *k, const struct reduced *done, size_t n, bool
     struct tsm_sink *sink = k->r->out->unchanged;
     struct tsm_printed_series *all = tsm_realloc_array(NULL, n, sizeof *all);
     size_t i = 0;
-    for (; i < n && done->groups[i].printed.text; i++)
+    for (; i < n && done->groups[i].printed.text &&
+           tsm_passes_unchanged(k->r->out, done->groups[i].table.n);
+         i++)
         all[i] = (struct tsm_printed_series){done->groups[i].printed, done->groups[i].table.n};
-    int code = sink && i == n ? sink->printed_series(sink, all + 1, n - 1, taken, err) : TSM_OK;
+    int code = i == n ? sink->printed_series(sink, all + 1, n - 1, taken, err) : TSM_OK;
     k->given += *taken ? n - 1 : 0;
     tsm_free(all);
     return code;

@@ -298,6 +298,7 @@ static int gather(void *ctx, size_t number, unsigned thread, void **slot, struct
         bytes += e->k->printing ? (pieces[i].n + 2) * sizeof(size_t) : 0;
         const struct tsm_raw_input *in = e->k->segments[pieces[i].segment].inputs;
         warm_tags(in->unit->values + in->series * ntags, ntags);
+        __builtin_prefetch(&e->k->r->plan->groups[e->k->segments[pieces[i].segment].group]);
         rows = pieces[i].n > rows ? pieces[i].n : rows;
     }
     struct gathered *g = *slot = tsm_alloc(bytes);
@@ -329,15 +330,39 @@ static void drop(void *ctx, void *slot)
     tsm_free(slot);
 }
 
+/* Gives the batches between the first and the last of n at once, if each is a printed group. Those
+ * two may go on in other tasks. The first has been given. */
+static int emit_inner(struct tsm_select_output *out, const struct tsm_batch *b, size_t n,
+                      bool *taken, struct tsm_err *err)
+{
+    struct tsm_printed_series *all = tsm_realloc_array(NULL, n, sizeof *all);
+    bool whole = b[n - 1].group != b[n - 2].group;
+    for (size_t i = 1; i + 1 < n && whole; i++) {
+        whole = b[i].printed.text && b[i].group != b[i - 1].group &&
+                tsm_passes_unchanged(out, b[i].n);
+        all[i] = (struct tsm_printed_series){b[i].printed, b[i].n};
+    }
+    int code = whole ? out->end_series(out, err) : TSM_OK;
+    if (whole && !code)
+        code = out->unchanged->printed_series(out->unchanged, all + 1, n - 2, taken, err);
+    tsm_free(all);
+    return code;
+}
+
 static int emit(void *ctx, size_t number, void *slot, struct tsm_err *err)
 {
     struct emitting *e = ctx;
     const struct tsm_batch *b = ((struct gathered *)slot)->batches;
-    int code = TSM_OK;
-    for (size_t i = 0; i < e->tasks[number + 1] - e->tasks[number]; i++)
+    const struct piece *pieces = &e->pieces[e->tasks[number]];
+    size_t n = e->tasks[number + 1] - e->tasks[number];
+    bool taken = false;
+    int code = emit_piece(e->k, pieces, b, err);
+    if (!code && n > 2 && e->k->printing)
+        code = emit_inner(e->k->r->out, b, n, &taken, err);
+    for (size_t i = 1; i < n && !taken; i++)
         __builtin_prefetch(b[i].group);
-    for (size_t i = e->tasks[number]; i < e->tasks[number + 1] && !code; i++, b++)
-        code = emit_piece(e->k, &e->pieces[i], b, err);
+    for (size_t i = taken ? n - 1 : 1; i < n && !code; i++)
+        code = emit_piece(e->k, &pieces[i], &b[i], err);
     drop(ctx, slot);
     return code;
 }
