@@ -3,7 +3,7 @@
 
 #include "base/banned.h"
 
-enum { SHORT = 16, SLOT_BITS = 8, CHUNK = 256, PATIENCE = 32 };
+enum { SHORT = 16, SLOT_BITS = 8, CHUNK = 64, PATIENCE = 32 };
 
 struct sample { /* bytes of a string: all of them, unless it is longer than SHORT */
     uint64_t head, tail;
@@ -67,18 +67,17 @@ void tsm_find_repeats(const struct tsm_str *s, const uint8_t *nulls, size_t n, u
 void tsm_find_word(const struct tsm_str *s, size_t n, struct tsm_str word, uint8_t *out)
 {
     struct sample wanted = sample_of(word);
-    uint16_t list[CHUNK] = {0};
     memset(out, 0, n);
     for (size_t some; n; s += some, out += some, n -= some) {
-        size_t listed = 0; /* by their length: a branch on it could not be predicted */
+        uint64_t listed = 0; /* by their length: a branch on it could not be predicted */
         some = n < CHUNK ? n : CHUNK;
-        for (size_t i = 0; i < some; i++) {
-            list[listed] = (uint16_t)i;
-            listed += s[i].n == word.n;
-        }
-        for (size_t k = 0; k < listed; k++) {
-            struct tsm_str x = tsm_str(s[list[k]].p, word.n);
-            out[list[k]] = are_equal(x, sample_of(x), word, wanted);
+#pragma GCC unroll 8
+        for (size_t i = some; i-- > 0;)
+            listed = 2 * listed + (s[i].n == word.n);
+        for (; listed; listed &= listed - 1) {
+            unsigned i = (unsigned)__builtin_ctzll(listed);
+            struct tsm_str x = tsm_str(s[i].p, word.n);
+            out[i] = are_equal(x, sample_of(x), word, wanted);
         }
     }
 }
