@@ -162,8 +162,6 @@ $(BUILD)/%.o: %.cc Makefile | $(READY)
 	$(call brief,CC)$(CCACHE) $(CC) $(CPPFLAGS) $(call for_cxx,$(CFLAGS)) $(RELOCATABLE) -MMD -MP -MT '$$(BUILD)/$*.o' -c -o $@ $<
 
 $(BUILD)/lib/%.o $(BUILD)/cmd/%.o: private override CFLAGS += $(if $(filter-out no,$(WERROR)),-Werror)
-# gcc 12 copies a text as one vector just after it has stored its two members, which stalls for each row.
-$(BUILD)/lib/table/%.o: private override CFLAGS += $(if $(filter __clang__,$(MACROS)),,-fno-tree-slp-vectorize)
 # Optimizing the test functions takes longer than it saves.
 $(BUILD)/tests/unit/test_%.o: private override CFLAGS += -O0
 
