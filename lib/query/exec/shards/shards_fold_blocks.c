@@ -97,41 +97,47 @@ static size_t run_end(const int64_t *t, size_t i, size_t n, int64_t end)
     return hi;
 }
 
-static inline struct piece piece_in_table(const struct worker *k, size_t number)
+/* These set *p in place: a returned piece is stored by members and loaded as vectors, which stalls. */
+static inline void piece_in_table(const struct worker *k, size_t number, struct piece *p)
 {
     const struct tsm_interval_bounds *b = &k->w->borders;
-    if (number == b->n)
-        return (struct piece){.window.end = INT64_MAX, .slot = SIZE_MAX, .number = number};
-    struct tsm_time_piece p = b->pieces[number];
-    return (struct piece){{b->times[p.slot], p.end}, p.slot, number, k->by_table && !p.passes};
+    if (number == b->n) {
+        *p = (struct piece){.window.end = INT64_MAX, .slot = SIZE_MAX, .number = number};
+        return;
+    }
+    struct tsm_time_piece x = b->pieces[number];
+    *p = (struct piece){{b->times[x.slot], x.end}, x.slot, number, k->by_table && !x.passes};
 }
 
-static inline struct piece piece_at(struct worker *k, int64_t t)
+static inline void piece_at(struct worker *k, int64_t t, struct piece *p)
 {
     const struct tsm_compiled *c = k->w->a->r->c;
-    if (t >= k->recent.window.start && t < k->recent.window.end)
-        return k->recent;
-    if (k->w->borders.pieces)
-        return piece_in_table(k, tsm_interval_bounds_find(&k->w->borders, t));
-    struct piece p = {.window = tsm_window_at(c, t)};
-    if (c->interval && k->w->nwindows != SIZE_MAX) /* the difference may not fit int64_t */
-        p.slot = ((uint64_t)t - (uint64_t)k->w->base) / (uint64_t)c->interval;
-    if (!tsm_windows_vary(c))
-        k->recent = p;
-    return p;
+    if (t >= k->recent.window.start && t < k->recent.window.end) {
+        *p = k->recent;
+    } else if (k->w->borders.pieces) {
+        piece_in_table(k, tsm_interval_bounds_find(&k->w->borders, t), p);
+    } else {
+        *p = (struct piece){.window = tsm_window_at(c, t)};
+        if (c->interval && k->w->nwindows != SIZE_MAX) /* the difference may not fit int64_t */
+            p->slot = ((uint64_t)t - (uint64_t)k->w->base) / (uint64_t)c->interval;
+        if (!tsm_windows_vary(c))
+            k->recent = *p;
+    }
 }
 
-/* The same for a time behind the piece p. Mostly it is in the next one. */
-static inline struct piece piece_after(struct worker *k, const struct piece *p, int64_t t)
+/* The same for a time behind the piece *p. Mostly it is in the next one. */
+static inline void piece_after(struct worker *k, int64_t t, struct piece *p)
 {
     const struct tsm_interval_bounds *b = &k->w->borders;
     const struct tsm_compiled *c = k->w->a->r->c;
     int64_t end;
     if (p->number + 1 < b->n && t < b->pieces[p->number + 1].end)
-        return piece_in_table(k, p->number + 1);
-    if (b->pieces || tsm_windows_vary(c) || ckd_add(&end, p->window.end, c->interval) || t >= end)
-        return piece_at(k, t);
-    return (struct piece){.window = {p->window.end, end}, .slot = p->slot + 1};
+        piece_in_table(k, p->number + 1, p);
+    else if (b->pieces || tsm_windows_vary(c) || ckd_add(&end, p->window.end, c->interval) ||
+             t >= end)
+        piece_at(k, t, p);
+    else
+        *p = (struct piece){.window = {p->window.end, end}, .slot = p->slot + 1};
 }
 
 static int out_of_range(const struct worker *k)
@@ -265,9 +271,10 @@ static int feed(struct worker *k, const int64_t *t, const char *v, size_t n)
             folds = true;
     }
     struct piece p = {0};
-    folds = folds && !code && !tsm_agg_scatter(scatter_of(k), t, v, n);
+    struct tsm_agg_scatter to = scatter_of(k);
+    folds = folds && !code && !tsm_agg_scatter(&to, t, v, n);
     for (size_t i = 0; i < n && folds && !code;) {
-        p = i ? piece_after(k, &p, t[i]) : piece_at(k, t[i]);
+        i ? piece_after(k, t[i], &p) : piece_at(k, t[i], &p);
         size_t end = run_end(t, i, n, p.window.end);
         for (uint32_t c = k->first; c != UINT32_MAX && !p.left_out && !code; c = k->w->next[c])
             if (a->calls[c].method == TSM_AGG_FOLD)
@@ -306,12 +313,13 @@ static int feed_regular(void *ctx, const struct tsm_regular *r, bool *taken, str
     struct piece p = {0};
     *taken = r->type == a->calls[k->first].type;
     int code = count_skimmed(k, *taken ? r->n : 0, err);
-    if (!code && *taken && tsm_agg_scatter_regular(scatter_of(k), r))
+    struct tsm_agg_scatter to = scatter_of(k);
+    if (!code && *taken && tsm_agg_scatter_regular(&to, r))
         return TSM_OK;
     for (size_t i = 0, n = 0; *taken && i < r->n && !code; i += n) {
         int64_t t = (int64_t)((uint64_t)r->first + i * r->step);
         const char *v = (const char *)r->v + i * size;
-        p = i ? piece_after(k, &p, t) : piece_at(k, t);
+        i ? piece_after(k, t, &p) : piece_at(k, t, &p);
         n = regular_run(t, r->step, r->n - i, p.window.end, n);
         for (uint32_t c = k->first; c != UINT32_MAX && !p.left_out && !code; c = k->w->next[c]) {
             size_t at;
@@ -333,7 +341,8 @@ static bool is_summary_enough(void *ctx, int64_t tmin, int64_t tmax, const struc
         return tsm_rank_skips(k->w->rank, s);
     if (a->calls[k->first].best) /* that depends on the blocks before it */
         return false;
-    struct piece p = piece_at(k, tmin);
+    struct piece p;
+    piece_at(k, tmin, &p);
     bool enough = tmax < p.window.end;
     for (uint32_t c = k->first; c != UINT32_MAX && !p.left_out && enough; c = k->w->next[c])
         enough = tsm_summary_answers(a->calls[c].fn, a->calls[c].type, s);
@@ -355,7 +364,8 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
     int code = count_skimmed(k, s->n, err);
     if (best || k->w->rank)
         return code;
-    struct piece piece = piece_at(k, tmin);
+    struct piece piece;
+    piece_at(k, tmin, &piece);
     for (uint32_t c = k->first; c != UINT32_MAX && !piece.left_out && !code; c = k->w->next[c]) {
         struct tsm_partial *p = NULL;
         bool fresh = false;

@@ -85,26 +85,26 @@ static void scatter(const struct tsm_agg_scatter *s, const int64_t *t, const uni
     }
 }
 
-bool tsm_agg_scatter(struct tsm_agg_scatter s, const int64_t *t, const void *v, size_t n)
+bool tsm_agg_scatter(const struct tsm_agg_scatter *s, const int64_t *t, const void *v, size_t n)
 {
-    if (n < SPARSE || !qualifies(&s, t[0], t[n - 1], n))
+    if (n < SPARSE || !qualifies(s, t[0], t[n - 1], n))
         return false;
     for (size_t i = 0; i < n; i += CHUNK)
-        scatter(&s, t + i, (const union tsm_num *)v + i, n - i < CHUNK ? n - i : CHUNK);
+        scatter(s, t + i, (const union tsm_num *)v + i, n - i < CHUNK ? n - i : CHUNK);
     return true;
 }
 
-bool tsm_agg_scatter_regular(struct tsm_agg_scatter s, const struct tsm_regular *r)
+bool tsm_agg_scatter_regular(const struct tsm_agg_scatter *s, const struct tsm_regular *r)
 {
     uint64_t next = (uint64_t)r->first;
     int64_t t[CHUNK];
-    if (r->n < SPARSE || !qualifies(&s, r->first, (int64_t)(next + (r->n - 1) * r->step), r->n))
+    if (r->n < SPARSE || !qualifies(s, r->first, (int64_t)(next + (r->n - 1) * r->step), r->n))
         return false;
     for (size_t i = 0, some; i < r->n; i += some) {
         some = r->n - i < CHUNK ? r->n - i : CHUNK;
         for (size_t k = 0; k < some; k++, next += r->step)
             t[k] = (int64_t)next;
-        scatter(&s, t, (const union tsm_num *)r->v + i, some);
+        scatter(s, t, (const union tsm_num *)r->v + i, some);
     }
     return true;
 }

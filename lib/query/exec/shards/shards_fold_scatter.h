@@ -14,7 +14,7 @@ struct tsm_agg_scatter { /* where the values of a series go */
 
 /* Adds n values with ascending times to the calls that fold. Returns false, and adds nothing,
  * if these calls or values do not qualify. */
-bool tsm_agg_scatter(struct tsm_agg_scatter s, const int64_t *t, const void *v, size_t n);
-bool tsm_agg_scatter_regular(struct tsm_agg_scatter s, const struct tsm_regular *r);
+bool tsm_agg_scatter(const struct tsm_agg_scatter *s, const int64_t *t, const void *v, size_t n);
+bool tsm_agg_scatter_regular(const struct tsm_agg_scatter *s, const struct tsm_regular *r);
 
 #endif
