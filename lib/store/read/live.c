@@ -254,8 +254,9 @@ const struct tsm_key_view **tsm_live_peek(const struct tsm_shard *s, const uint3
 
 /* ---- which ones ---- */
 
-/* Returns how many of the series it has copied. */
-static size_t copy_series(const struct tsm_shard *s, const struct tsm_live_series *series, size_t n)
+/* Returns how many of the series it has copied. Flattened, so that the turn stays in registers. */
+__attribute__((flatten)) static size_t copy_series(const struct tsm_shard *s,
+                                                   const struct tsm_live_series *series, size_t n)
 {
     struct turn t = {.s = s};
     size_t cap = 0, done = 0;
