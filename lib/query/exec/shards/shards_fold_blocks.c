@@ -97,7 +97,7 @@ static size_t run_end(const int64_t *t, size_t i, size_t n, int64_t end)
     return hi;
 }
 
-/* These set *p in place: a returned piece is stored by members and loaded as vectors, which stalls. */
+/* These set *p: a returned piece is stored by members and loaded as vectors, which stalls. */
 static inline void piece_in_table(const struct worker *k, size_t number, struct piece *p)
 {
     const struct tsm_interval_bounds *b = &k->w->borders;
