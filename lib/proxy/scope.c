@@ -485,7 +485,9 @@ static int pass_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm
 static int explain(struct scope *s, const struct tsm_statement *st, struct tsm_sink *sink,
                    struct tsm_err *err)
 {
-    struct joining j = {.sink = {NULL, pass_series, pass_rows, NULL, tsm_sink_fail_on_error, NULL},
+    struct joining j = {.sink = {.series_begin = pass_series,
+                                 .rows = pass_rows,
+                                 .statement_end = tsm_sink_fail_on_error},
                         .to = sink};
     struct tsm_buf text = {0};
     size_t asked = 0;

@@ -97,7 +97,7 @@ static int run_part(struct running *r, int64_t now, int64_t start, int64_t end, 
     if (start >= end)
         return TSM_OK;
     struct tsm_query_options query = tsm_continuous_query(r->opt, r->q, now, true);
-    struct counter answer = {.sink = {NULL, NULL, take_rows, NULL, NULL, take_message},
+    struct counter answer = {.sink = {.rows = take_rows, .message = take_message},
                              .warning = &r->warning};
     struct tsm_buf text = {0};
     int rc = tsm_continuous_print(&text, r->q->select, start, end, err);

@@ -380,7 +380,7 @@ static int count_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct ts
 static int matches_more(struct planner *k, struct tsm_source *source, struct tsm_expr *wider,
                         struct tsm_expr *narrower, struct tsm_err *err)
 {
-    struct probe p = {.sink = {NULL, NULL, select_fields, NULL, tsm_sink_fail_on_error, NULL},
+    struct probe p = {.sink = {.rows = select_fields, .statement_end = tsm_sink_fail_on_error},
                       .select = {.sources = source, .nsources = 1, .raw = true}};
     const struct tsm_statement keys = {.kind = TSM_STATEMENT_SHOW_FIELD_KEYS,
                                        .title = "SHOW FIELD KEYS",
@@ -511,7 +511,9 @@ int tsm_delete_plan_make(struct tsm_delete_plan *p, const struct tsm_statement *
                          const struct tsm_delete_schema *schema, struct tsm_err *err)
 {
     struct planner k = {
-        .sink = {NULL, on_measurement, on_keys, NULL, tsm_sink_fail_on_error, NULL},
+        .sink = {.series_begin = on_measurement,
+                 .rows = on_keys,
+                 .statement_end = tsm_sink_fail_on_error},
         .plan = p,
         .what = &st->u.show,
         .schema = schema,

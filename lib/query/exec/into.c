@@ -444,7 +444,7 @@ int tsm_into_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm
                  struct tsm_err *err)
 {
     struct into w = {
-        .sink = {NULL, on_series_begin, on_rows, NULL, NULL, NULL},
+        .sink = {.series_begin = on_series_begin, .rows = on_rows},
         .q = q,
         .defers_refusals = tsm_select_keeps_names(s) ||
                            tsm_sources_several(s->sources, s->nsources),

@@ -18,33 +18,33 @@
 #include <stddef.h>
 
 /* Moves items into a gap instead of exchanging pairs. The result is the same. */
-#define TSM_HEAP(name, type, context, less)                                \
-    static inline void name##_down(context c, type *a, size_t i, size_t n) \
-    {                                                                      \
-        type x = a[i];                                                     \
-        for (size_t j; (j = 2 * i + 1) < n; i = j) {                       \
-            j += j + 1 < n && less(c, &a[j + 1], &a[j]);                   \
-            if (!less(c, &a[j], &x))                                       \
-                break;                                                     \
-            a[i] = a[j];                                                   \
-        }                                                                  \
-        a[i] = x;                                                          \
-    }                                                                      \
-    static inline void name##_up(context c, type *a, size_t i)             \
-    {                                                                      \
-        type x = a[i];                                                     \
-        for (size_t parent; i > 0; i = parent) {                           \
-            parent = (i - 1) / 2;                                          \
-            if (!less(c, &x, &a[parent]))                                  \
-                break;                                                     \
-            a[i] = a[parent];                                              \
-        }                                                                  \
-        a[i] = x;                                                          \
-    }                                                                      \
-    static inline void name##_init(context c, type *a, size_t n)           \
-    {                                                                      \
-        for (size_t i = n / 2; i-- > 0;)                                   \
-            name##_down(c, a, i, n);                                       \
+#define TSM_HEAP(name, type, context, less)                                       \
+    static inline void name##_down(context c, type *a, size_t i, size_t n)        \
+    {                                                                             \
+        type x = a[i];                                                            \
+        for (size_t j; (j = 2 * i + 1) < n; i = j) {                              \
+            j += j + 1 < n && less(c, &a[j + 1], &a[j]);                          \
+            if (!less(c, &a[j], &x))                                              \
+                break;                                                            \
+            a[i] = a[j];                                                          \
+        }                                                                         \
+        a[i] = x;                                                                 \
+    }                                                                             \
+    [[maybe_unused]] static inline void name##_up(context c, type *a, size_t i)   \
+    {                                                                             \
+        type x = a[i];                                                            \
+        for (size_t parent; i > 0; i = parent) {                                  \
+            parent = (i - 1) / 2;                                                 \
+            if (!less(c, &x, &a[parent]))                                         \
+                break;                                                            \
+            a[i] = a[parent];                                                     \
+        }                                                                         \
+        a[i] = x;                                                                 \
+    }                                                                             \
+    [[maybe_unused]] static inline void name##_init(context c, type *a, size_t n) \
+    {                                                                             \
+        for (size_t i = n / 2; i-- > 0;)                                          \
+            name##_down(c, a, i, n);                                              \
     }
 
 #endif

@@ -70,7 +70,8 @@ void tsm_shape_add_makers(struct tsm_shaper *k, tsm_shape_adder *add)
             type = tsm_data_type_converts(f->type, type) ? type : f->type;
             size_t known = added.n;
             if (tsm_name_set_add(&added, f->name, type) == known)
-                add(k, &(struct tsm_expr){.kind = TSM_EXPR_VAR, .u.var = {f->name, type}});
+                add(k, &(struct tsm_expr){.kind = TSM_EXPR_VAR,
+                                          .u.var = {.name = f->name, .type = type}});
         }
     }
     tsm_name_set_release(&added);

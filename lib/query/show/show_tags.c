@@ -251,7 +251,7 @@ static int add_file(struct lister *l, const struct tsm_reader *file, struct tsm_
     struct chosen c = {.file = file};
     struct tsm_index_field *fields;
     struct tsm_index_tag *tags;
-    size_t nfields, ntags;
+    size_t nfields, ntags = 0;
     if (!tsm_tag_index_find(&file->series, escaped, true, &c.m))
         return TSM_ECORRUPT;
     if (c.m.nseries == 0)

@@ -181,7 +181,7 @@ static int remove_files(const struct tsm_retention *r, const char *path, struct 
         return rc;
     rc = tsm_inventory_drop(r->fs, path, err);
     for (size_t i = 0; i < set.n && rc == TSM_OK; i++) {
-        static const char *const suffixes[] = {".tsm" TSM_TAIL_SUFFIX, ".tsm", ".tombstone"};
+        static const char *const suffixes[] = {(".tsm" TSM_TAIL_SUFFIX), ".tsm", ".tombstone"};
         for (int j = 0; j < 3 && rc == TSM_OK; j++) {
             char text[TSM_NAME_MAX];
             tsm_file_name_format(text, set.files[i].name, suffixes[j]);
