@@ -14,6 +14,7 @@ TOOLS=(/usr/bin/{bash,clear,flock,free,getent,getopt,iconv,influx,kill,less,loca
     /usr/bin/{openssl,pgrep,pkill,ps,rev,setpriv,setsid,top,tput,uptime,watch,which.debianutils}
     /usr/sbin/killall5)
 ARCHITECTURE=$(dpkg --print-architecture)
+LIBRARIES=$(ldd /usr/bin/bash | grep -oP '/\S*(?=/libc\.so)')
 DATA_PACKAGES=(base-files libc-bin "libc6:$ARCHITECTURE" ncurses-base tzdata)
 DATA='/(common-licenses|gconv|locale/C.utf8|lib/terminfo|share/terminfo|zoneinfo)/'
 # Their code is compiled into tsmkit's programs.
@@ -66,15 +67,13 @@ add_programs() {
 # Prints the libraries that ldd cannot see: those of sys/dlopen_note.h, of glibc and of OpenSSL.
 # glibc has the NSS services `files` and `dns` built in.
 loaded_libraries() {
-    local folder
-    folder=$(ldd /usr/bin/bash | grep -oP '/\S*(?=/libc\.so)')
     readelf -p .note.dlopen "$root"/usr/bin/tsm-* 2>/dev/null | grep -oP '"soname":\["\K[^"]*' |
-        sort -u | sed "s|^|$folder/|"
-    printf '%s\n' "$folder"/{libgcc_s.so.1,ossl-modules/legacy.so}
+        sort -u | sed "s|^|$LIBRARIES/|"
+    printf '%s\n' "$LIBRARIES"/{libgcc_s.so.1,ossl-modules/legacy.so}
 }
 
 add_libraries() {
-    local file magic loaded needed objects
+    local cxx file magic loaded needed objects
     loaded=$(loaded_libraries)
     mapfile -t objects <<<"$loaded"
     for file in "$root"/usr/bin/* "$root/usr/libexec/influxdb/influxd"; do
@@ -82,12 +81,15 @@ add_libraries() {
         read -rN 4 magic <"$file"
         [ "$magic" != $'\177ELF' ] || objects+=("$file")
     done
-    needed=$(env -u LD_LIBRARY_PATH -u LD_PRELOAD ldd "${objects[@]}")
+    # A newer GCC may have put its libraries before Debian's, or taken over the link libstdc++.so.6.
+    cxx=$(dpkg -L "libstdc++6:$ARCHITECTURE" | grep -E '/libstdc\+\+\.so\.6\.[0-9.]+$')
+    needed=$(LD_PRELOAD=$cxx LD_LIBRARY_PATH=$LIBRARIES ldd "${objects[@]}")
     if grep 'not found' <<<"$needed" >&2; then exit 1; fi
     for file in $({ echo "$loaded" && grep -oP '/\S*(?= \(0x)' <<<"$needed"; } | sort -u); do
         install -D "$file" "$root/usr${file#/usr}"
         taken+=("$(realpath "$file")")
     done
+    ln -s "${cxx##*/}" "$root/usr${LIBRARIES#/usr}/libstdc++.so.6"
 }
 
 add_data() {
