@@ -9,8 +9,11 @@
 
 .PHONY: deb image dist test-deb test-dist test-compose deps-deb
 
-DEBIAN_DEB = $(DEBIAN_BUILD) architecture-properties build-essential debhelper dpkg-dev lintian
-DEBIAN_CROSS = $(DEBIAN_DEB) ccache patchelf crossbuild-essential-arm64 \
+# Packages are built by clang, whatever CC is.
+DEBIAN_NO_COMPILER = $(filter-out $(DEBIAN_COMPILER),$(DEBIAN_BUILD))
+DEBIAN_DEB = $(DEBIAN_NO_COMPILER) $(CLANG) architecture-properties build-essential debhelper \
+	dpkg-dev lintian
+DEBIAN_CROSS = $(DEBIAN_DEB) ccache patchelf binutils-aarch64-linux-gnu \
 	$(DEBIAN_LIBRARIES:%=%:arm64) libstdc++-12-dev:arm64 pkgconf:arm64
 DEBIAN_ROOTS = mmdebstrap debian-archive-keyring
 
@@ -55,7 +58,7 @@ ARCHITECTURES ?= amd64 arm64
 DIST = VERSION=$(VERSION) ROOTS='$(ROOTS)' ARCHITECTURES='$(ARCHITECTURES)' unshare --mount bash
 dist:
 	$(call need,$(DEBIAN_ROOTS) qemu-user-static binutils buildah git)
-	@$(DIST) dist/build.sh '$(DEBIAN_CROSS)' '$(filter-out gcc g++,$(DEBIAN_BUILD)) $(DEBIAN_ROOTFS)'
+	@$(DIST) dist/build.sh '$(DEBIAN_CROSS)' '$(DEBIAN_NO_COMPILER) $(DEBIAN_ROOTFS)'
 
 test-dist:
 	$(call need,$(DEBIAN_ROOTS) qemu-user-static buildah binutils bubblewrap curl iproute2 jq openssl)

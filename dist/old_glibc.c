@@ -32,11 +32,10 @@ struct search {
     uintptr_t address, frames;
 };
 
-static int has_address(struct dl_phdr_info *object, size_t size, void *ctx)
+static int has_address(struct dl_phdr_info *object, size_t, void *ctx)
 {
     struct search *s = ctx;
     int found = 0;
-    (void)size;
     s->frames = 0;
     for (int i = 0; i < object->dlpi_phnum; i++) {
         const Elf64_Phdr *segment = &object->dlpi_phdr[i];

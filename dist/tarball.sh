@@ -57,8 +57,9 @@ cp -a "$packages"/usr/share/{bash-completion,doc,man} "$to/share"
 find "$to" -name 'tsm-switch*' -delete
 rm -r "$to/share/doc/tsm-raftd"
 gunzip -r "$to/share/doc"
-"$(basename "$image"/usr/lib/*-linux-gnu)-gcc" -D_GNU_SOURCE -O2 -s -shared -fPIC -o "$supplement" \
-    -Wl,--version-script=/dev/stdin "$here/old_glibc.c" <<<'GLIBC_2.34 { *; };'
+clang-22 --target="$(basename "$image"/usr/lib/*-linux-gnu)" -std=c23 -D_GNU_SOURCE -O2 -s -shared \
+    -fPIC -o "$supplement" -Wl,--version-script=/dev/stdin "$here/old_glibc.c" \
+    <<<'GLIBC_2.34 { *; };'
 for program in "$to"/bin/*; do relocate "$program"; done
 
 cp -a "$image"/{usr/share/zoneinfo,etc/ssl/certs/ca-certificates.crt} "$to/share/tsmkit"

@@ -50,6 +50,7 @@ if ! command -v apt-get >/dev/null; then
     echo "0 passed, 0 failed, 1 skipped"
     exit
 fi
+set -- "$@" "libstdc++-$(/usr/bin/gcc -dumpversion)-dev"
 [ "$(cat "$root/packages" 2>/dev/null)" = "$*" ] || unpack_libraries "$@"
 
 mapfile -t tests < <(cd tests && printf '%s\n' unit/test_*.c | sed 's/\.c$//' |
@@ -57,7 +58,7 @@ mapfile -t tests < <(cd tests && printf '%s\n' unit/test_*.c | sed 's/\.c$//' |
 PKG_CONFIG_SYSROOT_DIR=$root \
     PKG_CONFIG_LIBDIR=$root/usr/lib/aarch64-linux-gnu/pkgconfig:$root/usr/share/pkgconfig \
     make --no-print-directory -j"$(nproc)" BUILD=build-arm64 SANITIZER= \
-    CC="aarch64-linux-gnu-gcc --sysroot=$root" AR=aarch64-linux-gnu-ar \
+    CC="clang-22 --target=aarch64-linux-gnu --sysroot=$root" AR=aarch64-linux-gnu-ar \
     LIBRAFT="$root/raft" LLHTTP="$root/llhttp" "${tests[@]/#/build-arm64/}"
 # qemu's default CPU authenticates pointers, which makes it many times slower.
 EMULATOR=qemu-aarch64 QEMU_CPU=cortex-a72 QEMU_LD_PREFIX=$root SANITIZER='' bash tests/run.sh "${tests[@]}"
