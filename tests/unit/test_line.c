@@ -444,8 +444,8 @@ static void fast_and_exact_agree(void **state)
 {
     (void)state;
     static const char *const lines[] = {
-        "devices,devgroup=12,devid=1234,devname=dev_1234 humidity=53.2312,temperature=21i "
-        "1500000000000000000",
+        ("devices,devgroup=12,devid=1234,devname=dev_1234 humidity=53.2312,temperature=21i "
+         "1500000000000000000"),
         "my\\ cpu,a\\,b=c\\=d f\\ g=1.5e3,h=t,i=\"x\\\"y, z=1\",j=12u -12345678",
         "m v=\"a\",w=true,x=-0.5,y=9223372036854775807i 12345678901234567",
         "c u=18446744073709551615u,f=123456789012345678901.5,g=1e300",

@@ -60,7 +60,7 @@ static void test_miswritten(void **state)
         "SELECT v FROM m WHERE t =~ /it's/; SET PASSWORD FOR u = '" SECRET "'",
         "/* SET PASSWORD FOR u = '" SECRET "' */ SHOW DATABASES",
         "CREATE USER u WITH PASSWORD \"" SECRET "\"",
-        "SET PASSWORD FOR u = " SECRET,
+        ("SET PASSWORD FOR u = " SECRET),
     };
     struct tsm_buf b = {0}, changed = {0};
     (void)state;

@@ -18,7 +18,7 @@ static struct tsm_ast ast;
 static struct tsm_schedule schedule(const char *resample, const char *select)
 {
     struct tsm_buf text = {0};
-    struct tsm_schedule s;
+    struct tsm_schedule s = {};
     struct tsm_err err;
     tsm_ast_release(&ast);
     tsm_buf_printf(&text, "CREATE CONTINUOUS QUERY cq ON db %s BEGIN %s END", resample, select);
