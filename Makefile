@@ -300,7 +300,7 @@ DEBIAN_PRESENT = $(shell $(PKG_CONFIG) --exists libcurl 2>/dev/null && echo libc
 	$(shell $(PKG_CONFIG) --exists msgpack-c 2>/dev/null && echo libmsgpack-dev) \
 	$(if $(wildcard /usr/bin/influx),influxdb-client)
 # clang takes the linker and the C++ library of gcc.
-DEBIAN_COMPILER = gcc g++ $(filter $(CLANG),$(CC))
+DEBIAN_COMPILER = gcc g++ $(if $(filter $(CLANG),$(CC)),$(if $(SANITIZER),$(DEBIAN_CLANG),$(CLANG)))
 DEBIAN_CLANG = $(CLANG) lld-22 libclang-rt-22-dev
 DEBIAN_BUILD = $(DEBIAN_COMPILER) pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
 DEBIAN_CHECK = $(DEBIAN_BUILD) libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
@@ -310,17 +310,16 @@ DEBIAN_ROOTFS = binutils ca-certificates curl influxdb influxdb-client less mawk
 DEBIAN_RELEASES = libmicrohttpd-dev libgnutls28-dev libpcre2-dev
 DEBIAN_TEST = $(DEBIAN_CHECK) $(DEBIAN_RELEASES) ccache $(DEBIAN_CLANG) python3-influxdb python3-pandas postgresql prometheus nginx-light \
 	collectd-core \
-	mosquitto mosquitto-clients strace iproute2 iptables chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS) \
+	mosquitto mosquitto-clients strace iproute2 iptables chromium fonts-dejavu-core $(DEBIAN_DBUS) \
 	$(DEBIAN_ROOTFS) buildah umoci bubblewrap iproute2 python3-yaml $(DEBIAN_COMPOSE)
 # Chromium depends on a session bus. apt's first choice brings the system bus, which cannot be disabled.
 DEBIAN_DBUS = $(if $(wildcard /usr/bin/dbus-daemon),,dbus-x11)
 DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy-22 libcmocka-dev cppcheck shellcheck pyflakes3 \
-	mypy groff-base binutils git $(DEBIAN_NPM)
+	mypy groff-base binutils git
 DEBIAN_TORTURE = bindfs exfat-fuse exfatprogs e2fsprogs mount
 DEBIAN_BENCH = $(DEBIAN_TEST) victoria-metrics clickhouse-server
-DEBIAN_ARM64 = $(DEBIAN_BUILD) $(if $(filter __aarch64__,$(MACROS)),,g++-aarch64-linux-gnu) qemu-user
+DEBIAN_ARM64 = $(DEBIAN_BUILD) $(CLANG) binutils-aarch64-linux-gnu qemu-user
 DEBIAN_COMPOSE = $(if $(shell command -v docker-compose),,docker-compose)
-DEBIAN_NPM = $(if $(shell command -v npm),,nodejs npm)
 
 # $(call need,packages): installs the missing ones, without starting or enabling a service.
 need = @$(if $(APT),sh scripts/install-packages.sh $(filter-out $(DEBIAN_PRESENT),$(1)),echo "no apt-get here: nothing is installed")
@@ -333,6 +332,8 @@ $(call fetch_unless,[ -f '$(DYGRAPHS)' ],libjs-dygraphs)
 endef
 # The runner needs the tags of bats 1.8.
 FETCH_BATS = $(call fetch_unless,bats --version 2>/dev/null | grep -qv ' 0\.\| 1\.[0-7]\.',bats)
+# Debian's Node.js is too old, so none is installed.
+NOTE_NODE = @sh scripts/check-node.sh || echo 'going on without the tests and tools that need it'
 
 deps-build:
 	$(call need,$(DEBIAN_BUILD))
@@ -346,15 +347,18 @@ deps-test:
 	$(call need,$(DEBIAN_TEST))
 	$(FETCH_LIBRARIES)
 	$(FETCH_BATS)
+	$(NOTE_NODE)
 	@$(if $(APT),,$(PREREQUISITES) cmocka)
 deps-torture: deps-test
 	$(call need,$(DEBIAN_TORTURE))
 deps-lint:
 	$(call need,$(DEBIAN_LINT))
 	$(FETCH_LIBRARIES)
+	$(NOTE_NODE)
 deps-bench:
 	$(call need,$(DEBIAN_BENCH))
 	$(FETCH_LIBRARIES)
+	$(NOTE_NODE)
 deps-rootfs: deps-build
 	$(call need,$(DEBIAN_ROOTFS))
 

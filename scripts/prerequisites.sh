@@ -33,11 +33,11 @@ suggest_packages() {
 }
 
 # First of all, as an older compiler does not know the flags.
-compiler=${COMPILE%% -std=*}
-case $(COMPILE=$compiler && expand '__clang_major__ __GNUC__') in
+compiler=${COMPILE%% -std=*} advice='name another by make CC=...'
+case $(echo __clang_major__ __GNUC__ | eval "$compiler -E -P -x c -" 2>/dev/null | tail -n 1) in
 '' | '__clang_major__ 1'[6-9] | '__clang_major__ '[2-9][0-9] | 2[2-9]\ * | [3-9][0-9]\ *) ;;
 *)
-    echo "tsmkit needs GCC 16 or clang 22, but '$compiler' is older: name another by make CC=..." >&2
+    echo "tsmkit needs GCC 16 or clang 22, but '$compiler' is older: $advice" >&2
     exit 1
     ;;
 esac
@@ -45,7 +45,7 @@ esac
 case $(expand __SIZEOF_POINTER__) in
 8) ;;
 '')
-    complain "tsmkit needs a C compiler: '$compiler' does not work"
+    complain "tsmkit needs GCC 16 or clang 22, but '$compiler' does not work: $advice"
     suggest_packages "$@"
     ;;
 *) complain "tsmkit needs a 64-bit system: '$compiler' builds 32-bit programs" ;;

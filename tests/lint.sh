@@ -104,8 +104,8 @@ preprocessor_flags() {
 # each_c_file CONFIGURATION LINTER ARGUMENT…: runs it for each of `files`, in the place of {},
 # through tests/lint_cache.sh. CONFIGURATION is a file that the linter reads.
 each_c_file() {
-    local -x LINT_SETTINGS LINT_CPPFLAGS
-    LINT_CPPFLAGS=$(preprocessor_flags) || return
+    local -x LINT_SETTINGS LINT_COMPILER
+    LINT_COMPILER=$(make_words "\$(CC)" && preprocessor_flags) || return
     LINT_SETTINGS=$("$2" --version | grep -v 'Host CPU' && b2sum "$1" - <"$(command -v "$2")" &&
         find lib cmd tests -name "${1##*/}" -exec b2sum {} +) || return
     printf '%s\0' "${files[@]}" | xargs -0 -P "$(nproc)" -I{} bash tests/lint_cache.sh {} "${@:2}"
@@ -116,6 +116,7 @@ each_c_file() {
 npm_tool() {
     local folder=$BUILD/linters
     mkdir -p "$folder" || return
+    # shellcheck disable=SC2094 # The file is only read.
     (flock 9 && { cmp -s tests/package.json "$folder/installed" ||
         { cp tests/package.json "$folder" &&
             npm install --no-audit --no-fund --ignore-scripts --loglevel error --prefix "$folder" &&
@@ -162,6 +163,7 @@ python_types() {
 
 javascript_lint() {
     new_files node
+    sh scripts/check-node.sh || return 77
     npm_tool eslint -c tests/eslint.config.cjs --max-warnings 0 "${files[@]}"
 }
 
@@ -169,6 +171,7 @@ javascript_lint() {
 javascript_types() {
     local out old
     new_files node ':!tests'
+    sh scripts/check-node.sh || return 77
     out=$(npm_tool tsc --allowJs --checkJs --noEmit --strict --skipLibCheck \
         --target esnext --module esnext --moduleResolution bundler "${files[@]}" 2>&1) && return
     old=$(git ls-files '*js' | grep -vFx "${files[@]/#/-e}" | sed 's/$/(/')

@@ -2,16 +2,17 @@
 # tests/lint_cache.sh FILE COMMAND...: runs a linter's command for one C file, unless the command
 # has already passed with the same inputs. These are its words, the file, every header that the file
 # includes, and LINT_SETTINGS. Findings are never cached.
-# Environment: LINT_SETTINGS (the linter's version and configuration), LINT_CPPFLAGS (one a line).
+# Environment: LINT_SETTINGS (the linter's version and configuration), LINT_COMPILER (the compiler
+# and its flags, one a line).
 set -u -o pipefail
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/tsmkit/lint
 file=$1
 shift
-mapfile -t flags <<<"$LINT_CPPFLAGS"
+mapfile -t compiler <<<"$LINT_COMPILER"
 
 digest() {
     printf '%s\n' "$LINT_SETTINGS" "$@"
-    gcc -M -MT '' "${flags[@]}" -x c "$file" | sed 's/^ *://; s/\\$//' | xargs b2sum
+    "${compiler[@]}" -M -MT '' -x c "$file" | sed 's/^ *://; s/\\$//' | xargs b2sum
 }
 
 key=$(digest "$@" 2>/dev/null | b2sum -l 160) || exec "$@"

@@ -17,11 +17,17 @@ jobs:
       # The tests make namespaces and mounts, and need a first process that collects orphans.
       options: --privileged --init
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make zstd
+      # make installs the compiler, clang-22. Node.js needs libatomic1.
+      - run: >-
+          apt-get update &&
+          apt-get install -y --no-install-recommends ca-certificates git libatomic1 make zstd
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The upgrade tests build earlier releases.
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -184,6 +184,9 @@ def why_missing(peer):
         return None
     if peer == "beside":
         return None if BESIDE else "BESIDE names no folder"
-    program = {"duckdb": "node", "victoria": Victoria.program, "influxd": "influxd",
+    if peer == "duckdb":
+        check = os.path.join(os.path.dirname(__file__), "../../scripts/check-node.sh")
+        return subprocess.run(["sh", check], capture_output=True, text=True).stdout.strip() or None
+    program = {"victoria": Victoria.program, "influxd": "influxd",
                "clickhouse": ClickHouse.program}[peer]
     return None if shutil.which(program) else program + " is not installed"

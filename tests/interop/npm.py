@@ -8,10 +8,14 @@ import subprocess
 from testbed import BUILD
 
 CLIENTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients")
+CHECK_NODE = pathlib.Path(CLIENTS).parents[2] / "scripts/check-node.sh"
 
 
 def node_modules():
-    """Their folder, installed once for each build. None: npm has no way to get them."""
+    """(Their folder, None), installed once for each build, or (None, why there is none)."""
+    node = subprocess.run(["sh", CHECK_NODE], stdout=subprocess.PIPE, text=True)
+    if node.returncode:
+        return None, node.stdout.strip()
     folder = pathlib.Path(BUILD, "clients")
     folder.mkdir(exist_ok=True)
     wanted = pathlib.Path(CLIENTS, "package.json").read_text()
@@ -23,7 +27,7 @@ def node_modules():
             command = "npm install --no-audit --no-fund --silent --fetch-retries 1 --prefix".split()
             quiet = {"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL}
             if subprocess.run([*command, folder], timeout=300, **quiet).returncode:
-                return None
+                return None, "npm cannot install them"
             mark.truncate(0)
             mark.write(wanted)
-    return str(folder)
+    return str(folder), None

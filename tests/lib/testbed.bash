@@ -41,6 +41,12 @@ free_ports() {
     python3 -S "$root/tests/lib/testbed.py" "$@"
 }
 
+# Prints the compiler that make takes. `cc` may be too old for tsmkit's own source.
+compiler() {
+    # shellcheck disable=SC2016 # make expands it.
+    MAKEFLAGS='' make -s --no-print-directory -C "$root" --eval 'compiler: ; @echo $(CC)' compiler
+}
+
 # need_last_release: sets `old` to the folder with the programs of the last release.
 need_last_release() {
     old=$BUILD/torture/last

@@ -142,6 +142,34 @@ dry_make() {
     [[ $output == *deps-lint*build-fuzz/unit/test_line*fuzz-programs*'run.sh all lint'* ]]
 }
 
+@test "a Node.js that is too old is named, and Debian's is not installed" {
+    stand_in npm
+    stand_in node 'echo v26.0.0'
+    run -0 sh scripts/check-node.sh
+    [ -z "$output" ]
+    stand_in node 'echo v18.19.0'
+    run -1 sh scripts/check-node.sh
+    [[ $output == 'Node.js 26 or later is needed, but node is v18.19.0'* ]]
+    PATH=/none run -1 /bin/sh scripts/check-node.sh
+    [[ $output == *'there is no node'* ]]
+    dry_make deps-test deps-lint
+    [[ $output == *check-node.sh* && ! $output =~ nodejs|npm ]]
+}
+
+@test "Debian's clang is installed where gcc is too old, but not in the image" {
+    stand_in gcc 'echo 16'
+    unset CC
+    dry_make deps-build
+    [[ $output != *clang* ]]
+    dry_make deps-deb
+    [[ $output == *' clang-22 '* ]]
+    stand_in gcc 'echo 14'
+    dry_make deps-build
+    [[ $output == *' clang-22 '* ]]
+    dry_make dist
+    [[ $output == *"build.sh '"*' clang-22 '*"' '"* && ! ${output##*"' '"} =~ clang|gcc|g\+\+ ]]
+}
+
 # pack FILE: makes a package of the folder "package".
 pack() {
     mkdir -p package/DEBIAN "$(dirname "$1")" && chmod 755 package package/DEBIAN

@@ -138,19 +138,23 @@ libraft() {
 
 @test "a 32-bit build stops with one line" {
     case $(uname -m) in x86_64) ;; *) skip "only the compiler of amd64 has -m32" ;; esac
-    run -2 build CC='gcc -m32' all test-programs
-    [ "$output" = "tsmkit needs a 64-bit system: 'gcc -m32' builds 32-bit programs" ]
+    narrow="$(compiler) -m32"
+    run -2 build CC="$narrow" all test-programs
+    [ "$output" = "tsmkit needs a 64-bit system: '$narrow' builds 32-bit programs" ]
 }
 
-@test "an old compiler stops the build" {
+@test "an old or missing compiler stops the build" {
     printf '%s\n' '#!/bin/sh' 'exec gcc -w -U__GNUC__ -D__GNUC__=15 "$@"' >old-gcc
     chmod +x old-gcc
     run -2 build CC="$PWD/old-gcc"
     [[ $output == "tsmkit needs GCC 16 or clang 22, but '$PWD/old-gcc' is older"* ]]
+    run -2 build CC=no-such-cc
+    [[ $output == "tsmkit needs GCC 16 or clang 22, but 'no-such-cc' does not work"* ]]
 }
 
 @test "a compiler without C++ stops the build" {
-    printf '%s\n' '#!/bin/sh' 'case $* in *c++*) exit 1 ;; esac' 'exec gcc "$@"' >only-c
+    printf '%s\n' '#!/bin/sh' 'case $* in *c++*) exit 1 ;; esac' \
+        "exec $(compiler) \"\$@\"" >only-c
     chmod +x only-c
     run -2 build CC="$PWD/only-c" APT=
     [[ ${lines[0]} == "tsmkit needs g++ for RE2"* ]]

@@ -227,7 +227,7 @@ linter_runs() {
 }
 
 @test "lint's cache knows the file, all headers, options and settings, and keeps no finding" {
-    export XDG_CACHE_HOME=$PWD/cache LINT_SETTINGS=1 LINT_CPPFLAGS=$'-isystem\nunit'
+    export XDG_CACHE_HOME=$PWD/cache LINT_SETTINGS=1 LINT_COMPILER=$'cc\n-isystem\nunit'
     echo '#include "a.h"' >a.c
     echo '#include <b.h>' >a.h
     touch unit/b.h
@@ -248,8 +248,8 @@ linter_runs() {
     local lib=$BATS_TEST_DIRNAME/../../lib
     printf '%s\n' '#include "store/memory/slab.h"' \
         'int main(void) { struct tsm_slab s = {0}; tsm_slab_unhold(&s, 0); }' >faulty.c
-    cc -D_GNU_SOURCE -I"$lib" -ffunction-sections -Wl,--gc-sections -o faulty faulty.c \
-        "$lib"/{store/memory/slab,base/assert}.c
+    $(load ../lib/testbed && compiler) -std=c23 -D_GNU_SOURCE -I"$lib" -ffunction-sections \
+        -Wl,--gc-sections -o faulty faulty.c "$lib"/{store/memory/slab,base/assert}.c
     ulimit -c 0
     run env -u TSM_TEST_ASSERTIONS ./faulty
     [[ $status -eq 134 && $output == *'slab.c:'*'assertion failed: '*'holders > 0' ]]
