@@ -7,6 +7,7 @@
 
 /* gcc's poison also catches a function whose address is taken. Include this file after every system
  * header. */
+#undef sprintf /* a macro with clang and _FORTIFY_SOURCE */
 #pragma GCC poison strcpy strcat sprintf vsprintf gets strtok atoi atol atoll atof qsort
 #pragma GCC poison pthread_cond_timedwait
 
