@@ -135,7 +135,7 @@ class Reference:
         return self.twins[flat]
 
 
-def tables_of(server, world):
+def tables_of(server, world=None):
     """All points, for the model. No shard spans MONDAY, when fields change their types."""
     groups = ask(server, "SHOW SHARD GROUPS")["series"][0]["values"]
     spans = [(g[2], *(nanoseconds("'%s'" % t) for t in g[3:5])) for g in groups if g[1] == "d"]
@@ -159,7 +159,9 @@ def rows_of(series):
 
 
 def types_of(world, points, start, end):
-    return {pair for row in points if world.stores(row, start, end) for pair in (
+    """Without a world, no shards overlap."""
+    stores = world.stores if world else lambda row, *_: start <= row.time < end
+    return {pair for row in points if stores(row, start, end) for pair in (
         *((key, type(value)) for key, value in row.values.items()),
         *((key, TAG) for key in row.tags))}
 

@@ -531,7 +531,8 @@ SELECT u FROM uns WHERE u < 9.5
 SELECT u FROM uns WHERE u > -1 LIMIT 3
 SELECT u FROM uns WHERE u = n
 SELECT u, n FROM uns WHERE u > n LIMIT 5
-SELECT count(u), sum(u), mean(u) FROM uns
+SELECT count(u), mean(u) FROM uns
+SELECT sum(u) FROM uns
 SELECT max(u), min(u), spread(u) FROM uns
 SELECT max(u), t FROM uns
 SELECT median(u), mode(u) FROM uns GROUP BY t

@@ -41,7 +41,8 @@ finish() {
 write_day() {
     head -c 750000 /dev/urandom | base64 -w 1000 |
         awk -v day="$1" '{ printf "m s=\"%s\" %d\n", $0, day * 86400 + NR }' >rows
-    gives 204 0 'write?db=bulk&precision=s' --data-binary @rows
+    # A small leader refuses it until it has shortened its log.
+    wait_until gives 204 0 'write?db=bulk&precision=s' --data-binary @rows
 }
 
 keeps_reserve() { [ $(($(stat -f -c '%a * %S' "node$1"))) -gt 3500000 ]; }
