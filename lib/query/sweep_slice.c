@@ -508,7 +508,7 @@ static void take_stored_part(struct slice *s, const struct tsm_point *p, const s
 }
 
 /* Raw points have come after their interval had expired. Whether its summary has them already is
- * unknown, so the user has to choose. The interval in which a shard ended lacks its first points. */
+ * unknown, so the user has to choose. An interval in which a shard ended has lost some points. */
 static void refuse_to_choose(struct slice *s, const struct tsm_point *p, struct tsm_str field)
 {
     const int64_t expired = s->q->cq->expired;
@@ -518,7 +518,7 @@ static void refuse_to_choose(struct slice *s, const struct tsm_point *p, struct 
         return;
     tsm_err_set(&s->refusal, TSM_EQUERY,
                 "points of %.*s %.*s differ from the summary that their interval %.*s has already: "
-                "if they are complete, delete that summary from %.*s",
+                "if they are complete in all fields, delete only that series and time from %.*s",
                 (int)p->raw_key.n, p->raw_key.p, (int)field.n, field.p,
                 (int)tsm_format_rfc3339(time, p->time), time, (int)policy.n, policy.p);
 }

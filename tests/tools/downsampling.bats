@@ -245,6 +245,26 @@ END
     cells 'SELECT sum(v) FROM m' 112
 }
 
+@test "points that are imported twice expire, and DROP SHARD keeps a summary that they differ from" {
+    import() {
+        points 'm v=0.1,n=9007199254740993i,s="a",b=true' 1:10 2:10
+        points 'm v=0.7,n=1i,s="b",b=false' 1:40
+    }
+    begin
+    import
+    thin_out
+    q "$ALTER DURATION INF"
+    import
+    thin_out
+    q "$ALTER DURATION INF"
+    points 'm v=5' 1:20 3:10
+    q "$ALTER DURATION 1d"
+    run ! tsm-compact -q
+    q "DROP SHARD $(ls data/data/x/autogen)"
+    tsm-compact -q
+    cells 'SELECT count(v), max(v), count(s) FROM m' 4,5,3
+}
+
 @test "a hand-written continuous query is not followed" {
     begin
     points 'm v=1' 1 30
