@@ -120,7 +120,8 @@ npm_tool() {
     (flock 9 && { cmp -s tests/package.json "$folder/installed" ||
         { cp tests/package.json "$folder" &&
             npm install --no-audit --no-fund --ignore-scripts --loglevel error --prefix "$folder" &&
-            cp tests/package.json "$folder/installed"; }; }) >/dev/null 9<tests/package.json || return 1
+            cp tests/package.json "$folder/installed"; }; }) >/dev/null 9<tests/package.json ||
+        return 1
     NODE_PATH=$folder/node_modules "$folder/node_modules/.bin/$1" "${@:2}"
 }
 

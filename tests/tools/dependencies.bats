@@ -128,7 +128,8 @@ dry_make() {
 
 @test "make test needs no server but influxd, no second compiler and no older release" {
     dry_make deps-check
-    [[ $output == *" influxdb "* && ! $output =~ postgresql|prometheus|nginx|chromium|libclang|npm ]]
+    [[ $output == *" influxdb "* ]]
+    [[ ! $output =~ postgresql|prometheus|nginx|chromium|libclang|npm ]]
     for target in test check; do
         dry_make $target
         [[ $output == *deps-check*'run.sh quick'* && ! $output =~ deps-test|build-fuzz|\ releases ]]
