@@ -47,7 +47,7 @@ enum { HISTORY_LINES = 1000, MARK_LENGTH = sizeof PASTE_END - 1, PASTE_GAP_MS = 
 
 struct tsm_line_editor {
     /* The functions come first, as load() fills the struct from its start. */
-#define X(name) typeof(name) *name;
+#define X(name) typeof(name) *name; /* NOLINT(bugprone-macro-parentheses) */
     FUNCTIONS(X)
 #undef X
     EditLine *line; /* NULL: without libedit */

@@ -45,7 +45,7 @@
     X(write_set_format_gnutar)
 
 struct tsm_archive {
-#define X(name) typeof(archive_##name) *name;
+#define X(name) typeof(archive_##name) *name; /* NOLINT(bugprone-macro-parentheses) */
     TSM_ARCHIVE_FUNCTIONS(X)
 #undef X
 };

@@ -22,7 +22,7 @@
     X(HMAC)
 
 struct tsm_crypto {
-#define X(name) typeof(name) *name;
+#define X(name) typeof(name) *name; /* NOLINT(bugprone-macro-parentheses) */
     TSM_CRYPTO_FUNCTIONS(X)
 #undef X
 };

@@ -40,7 +40,7 @@
     X(url_strerror)
 
 struct tsm_curl {
-#define X(name) typeof(curl_##name) *name;
+#define X(name) typeof(curl_##name) *name; /* NOLINT(bugprone-macro-parentheses) */
     TSM_CURL_FUNCTIONS(X)
 #undef X
 };

@@ -18,6 +18,7 @@
 #include <stddef.h>
 
 /* Moves items into a gap instead of exchanging pairs. The result is the same. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): `type *a` declares a */
 #define TSM_HEAP(name, type, context, less)                                       \
     static inline void name##_down(context c, type *a, size_t i, size_t n)        \
     {                                                                             \
@@ -46,5 +47,6 @@
         for (size_t i = n / 2; i-- > 0;)                                          \
             name##_down(c, a, i, n);                                              \
     }
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 #endif
