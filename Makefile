@@ -21,7 +21,7 @@
 # SANITIZER=address,undefined works with every target. V=1 prints whole commands.
 # WERROR=yes makes each warning in lib and cmd an error.
 
-VERSION = 0.8.0
+VERSION = 0.9.0-dev
 PREFIX ?= /usr/local
 DESTDIR ?=
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX)),,$(PREFIX))/etc

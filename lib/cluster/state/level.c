@@ -8,5 +8,5 @@
  * the future. */
 uint64_t tsm_entry_level_known(void)
 {
-    return 7;
+    return 8;
 }
