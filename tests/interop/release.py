@@ -6,6 +6,7 @@ records both in tests/interop/releases. Do that once for each release, and never
 """
 
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -35,7 +36,8 @@ PATHS = """/ /query /write /ping /status /health /metrics /debug/vars /debug/req
     /proxy/look /objects /objects/a /scan /api/v2/buckets/a /cluster/backup /cluster/dense
     /cluster/enrol /cluster/is-group /cluster/portion-change /cluster/portion-read /cluster/revoke
     /cluster/sizes /cluster/strays /cluster/types /proxy/fill /proxy/mark /proxy/map
-    /api/v3/write_lp /v1/metrics /ready"""
+    /api/v3/write_lp /v1/metrics /ready /edit /hints /cluster/scrub /cluster/shard-types
+    /proxy/databases /proxy/groups"""
 
 
 def run(programs, name, *arguments, text=""):
@@ -177,6 +179,40 @@ def store_dense(programs, work):
     run(programs, "tsm-cluster", "-d", work / "dense-evicted", "backup", work / "dense-backup")
 
 
+def store_summaries(programs, work):
+    """A directory whose raw points have expired, and what it answers from their summaries."""
+    where = ["-d", work / "downsampled", "-b", "summed"]
+    shutil.copytree(work / "loaded", where[1], ignore=shutil.ignore_patterns("ship"))
+    run(programs, "tsm-ingest", "-q", *where, "--precision", "s",
+        text=release_group.rows("m", 0, 60))
+    run(programs, "tsm-query", *where,
+        "ALTER RETENTION POLICY autogen ON summed DOWNSAMPLE 1h AFTER 30d")
+    run(programs, "tsm-compact", "-d", where[1])
+    assert not list(work.glob("downsampled/data/summed/autogen/*/*.tsm"))
+    (work / "summaries").mkdir()
+    (work / "summaries/answer").write_text(summaries(programs, where[1]))
+
+
+def summaries(programs, directory):
+    return run(programs, "tsm-query", "-d", directory, "-b", "summed", "-f", "line",
+               release_group.SUMMARIES)
+
+
+def store_renewed(programs, work):
+    """A nested backup, the copy that it keeps after a drop, and a directory restored from it."""
+    source, backup = work / "source", work / "nested-backup"
+    shutil.copytree(work / "loaded", source, ignore=shutil.ignore_patterns("ship"))
+    run(programs, "tsm-ingest", "-q", "-d", source, "-b", "a:b", text=CORRECTION)
+    odd_disk = os.environ | release_group.preload("odd_disk", work) | {"NO_COLONS": "1"}
+    renew = [programs / "tsm-cluster", "-d", source, "backup", backup]
+    subprocess.run(renew, env=odd_disk, check=True)
+    run(programs, "tsm-query", "-d", source, 'DROP DATABASE "a:b"')
+    subprocess.run(renew, env=odd_disk, check=True)
+    assert list(backup.glob("before-drop/*/content/data/a~3ab"))
+    run(programs, "tsm-cluster", "restore", backup, work / "restored")
+    shutil.rmtree(source)
+
+
 def pack(work, names, archive):
     subprocess.run(["tar", "-cJf", archive, "--hard-dereference", "--exclude=*.sock",
                     "--numeric-owner", "-C", work, *sorted(names)], check=True)
@@ -207,6 +243,9 @@ def record(programs, version):
             store_in_pool(programs, work)
         if "dense" in options(programs, "tsm-compact"):
             store_dense(programs, work)
+        if release_group.number(version) >= 8:
+            store_summaries(programs, work)
+            store_renewed(programs, work)
         pack(work, (path.name for path in work.iterdir() if path.is_dir()), f"{to}.tar.xz")
     finally:
         shutil.rmtree(work)
