@@ -13,7 +13,6 @@ page: "yes"
 tls-certificate: ""
 tls-key: ""
 no-tls: false
-# The default is 1.0, which old devices may need.
 tls-min-version: "1.2"
 threads: 0
 max-connections: 2500

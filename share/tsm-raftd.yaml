@@ -47,7 +47,6 @@ page: "yes"
 tls-certificate: ""
 tls-key: ""
 no-tls: false
-# The default is 1.0, which old devices may need.
 tls-min-version: "1.2"
 ca-file: ""
 threads: 0

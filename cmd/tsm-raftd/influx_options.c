@@ -255,7 +255,12 @@ static void map_certificate(struct mapper *m)
 
 static const char *tls_version(const char *text)
 {
-    return strcasecmp(text, "ssl3.0") == 0 ? "1.0" : text + (strncasecmp(text, "tls", 3) ? 0 : 3);
+    return text + (strncasecmp(text, "tls", 3) ? 0 : 3);
+}
+
+static bool is_before_tls_1_2(const char *version)
+{
+    return !strcasecmp(version, "ssl3.0") || !strcmp(version, "1.0") || !strcmp(version, "1.1");
 }
 
 static void map_tls(struct mapper *m)
@@ -263,11 +268,16 @@ static void map_tls(struct mapper *m)
     const struct tsm_influx_setting *least = get(m, "tls", "min-version");
     const struct tsm_influx_setting *most = get(m, "tls", "max-version");
     const struct tsm_influx_setting *ciphers = get(m, "tls", "ciphers");
-    if (*least->text)
+    bool outdated = is_before_tls_1_2(tls_version(least->text));
+    if (*least->text && !outdated)
         set(m, least, tls_version(least->text));
     const char *others = text_of(m, "opentsdb-tls-certificate");
     if (!*text_of(m, "tls-certificate") && !others[strspn(others, "\n")])
         return;
+    if (outdated && !is_given(m, "tls-min-version"))
+        stop(m, least,
+             "clients that lack TLS 1.2 would be refused; give them a reverse proxy, and set this "
+             "to tls1.2");
     if (*most->text && strcmp(tls_version(most->text), "1.3") != 0)
         warn(m, most, "TLS 1.3 is offered too");
     /* Go does not apply the list to TLS 1.3. */

@@ -25,7 +25,7 @@ struct tsm_http_options {
     struct tsm_sockets tcp;  /* those that listen there already, if any; are taken over */
     const char *socket_path; /* of the Unix socket; NULL: none */
     const char *tls_certificate, *tls_key; /* PEM files; both or none */
-    const char *tls_min_version;           /* "1.0" to "1.3"; NULL: 1.0 */
+    const char *tls_min_version;           /* "1.2" or "1.3"; NULL: 1.2 */
     int64_t handshake_timeout;             /* nanoseconds; 0: that of an idle connection */
     /* Web pages that may read and change: "http://grafana:3000 …", "*": all; NULL: none. */
     const char *allow_origins;

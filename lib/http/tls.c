@@ -32,10 +32,9 @@ struct tsm_tls *tsm_tls_new(void)
  * no secrets of past connections. */
 static void set_protocol(SSL_CTX *context, const char *min_version)
 {
-    int oldest = TLS1_VERSION + (min_version ? min_version[2] - '0' : 0);
-    SSL_CTX_set_min_proto_version(context, oldest);
-    /* TLS 1.0 and 1.1 sign with SHA-1, which needs level 0. Level 2 would refuse RSA-1024 keys. */
-    SSL_CTX_set_security_level(context, oldest < TLS1_2_VERSION ? 0 : 1);
+    bool newest = min_version && strcmp(min_version, "1.3") == 0;
+    SSL_CTX_set_min_proto_version(context, newest ? TLS1_3_VERSION : TLS1_2_VERSION);
+    SSL_CTX_set_security_level(context, 1); /* Level 2 would refuse RSA-1024 keys. */
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(context, 0);

@@ -134,6 +134,8 @@ void tsm_curl_begin(const struct tsm_curl *curl, CURL *handle, const struct tsm_
     curl->easy_setopt(handle, CURLOPT_XFERINFOFUNCTION, r->progress);
     curl->easy_setopt(handle, CURLOPT_XFERINFODATA, r->ctx);
     curl->easy_setopt(handle, CURLOPT_NOPROGRESS, 0L);
+    curl->easy_setopt(handle, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+    curl->easy_setopt(handle, CURLOPT_PROXY_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     set_authorities(curl, handle, r);
     if (is_local(curl, r->url))
         curl->easy_setopt(handle, CURLOPT_PROXY, "");

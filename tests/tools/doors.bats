@@ -176,3 +176,20 @@ END
     stop 2
     run -1 grep 'no login' log2
 }
+
+@test "a tool refuses a server before TLS 1.2, also where the system's OpenSSL allows it" {
+    printf '%s\n' 'openssl_conf = a' '[a]' 'ssl_conf = b' '[b]' 'system_default = c' '[c]' \
+        'MinProtocol = TLSv1' 'CipherString = DEFAULT:@SECLEVEL=0' >lenient.cnf
+    export OPENSSL_CONF=$PWD/lenient.cnf
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=x \
+        -keyout key -out cert
+    for n in 1 2; do
+        openssl s_server -accept "127.0.0.1:${ports[n]}" -key key -cert cert -tls1_$n \
+            -rev &>"heard$n" 3>&- &
+        pids[n]=$!
+        wait_until grep ACCEPT "heard$n"
+        run ! tsm-query -H "https://127.0.0.1:${ports[n]}" --insecure --timeout 2s 'SHOW DATABASES'
+    done
+    grep 'CONNECTION ESTABLISHED' heard2
+    grep 'CONNECTION FAILURE' heard1
+}

@@ -187,6 +187,18 @@ as_influxd() {
     says 'name all three folders' "did you mean 'wal-dir'"
 }
 
+@test "a min-version before TLS 1.2 stops a server that has TLS" {
+    for version in ssl3.0 TLS1.0 tls1.1; do
+        conf '[tls]' "min-version=\"$version\""
+        check 0
+        INFLUXDB_HTTP_HTTPS_ENABLED=true check 2
+        says 'conf:2: [tls] min-version: ' 'set this to tls1.2'
+    done
+    INFLUXDB_HTTP_HTTPS_ENABLED=true check 0 --tls-min-version 1.2
+    INFLUXDB_HTTP_HTTPS_ENABLED=true INFLUXDB_TLS_MIN_VERSION=tls1.2 check 0
+    run -2 tsm-raftd --print-config --tls-min-version 1.1
+}
+
 @test "collectd and OpenTSDB carry over, and their protection is not lost in silence" {
     conf '[[collectd]]' 'security-level="sign"' '[[opentsdb]]' enabled=true 'private-key="unused"' \
         '[[opentsdb]]' enabled=true 'bind-address=":4243"' tls-enabled=true 'private-key="key"'

@@ -364,7 +364,6 @@ last_segment() {
         echo "$name: $default: $value"
         case $name in
         --reserve | --meta-dir | --data-dir | --wal-dir) [ -z "$value" ] ;;
-        --tls-min-version) [ "$default $value" = "1.0 1.2" ] ;;
         *) [ "${value%s}" = "${default%s}" ] ;;
         esac
     done
