@@ -99,8 +99,7 @@ static void work(struct tsm_request *r)
     struct deletion d = {.r = r};
     struct tsm_buf text = {0};
     struct tsm_bucket b = tsm_bucket_of(tsm_parameter(&r->url, TSM_STR("bucket")));
-    const struct tsm_rp *rp = tsm_bucket_enter(r) ? tsm_bucket_find(r, b, TSM_PRIVILEGE_WRITE)
-                                                  : NULL;
+    const struct tsm_rp *rp = tsm_bucket_enter(r) ? tsm_bucket_find(r, b, TSM_PRIVILEGE_ALL) : NULL;
     json_t *body = rp ? tsm_bucket_body(r) : NULL;
     if (body && check_members(&d, body) && add_time(&d, body, "start", " WHERE time >=") &&
         add_time(&d, body, "stop", " AND time <") && add_predicate(&d, body)) {

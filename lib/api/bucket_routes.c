@@ -217,7 +217,7 @@ static void drop(struct tsm_request *r, struct tsm_bucket b)
 {
     struct tsm_buf text = {0};
     name_policy(&text, "DROP", b);
-    if (tsm_bucket_find(r, b, TSM_PRIVILEGE_WRITE) &&
+    if (tsm_bucket_find(r, b, TSM_PRIVILEGE_ALL) &&
         tsm_bucket_change(r, b.database, tsm_buf_view(&text)))
         tsm_request_status(r, TSM_HTTP_OK);
     tsm_buf_release(&text);

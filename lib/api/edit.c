@@ -149,9 +149,6 @@ static int run_step(struct tsm_request *r, struct tsm_str database, struct tsm_b
                                  .body = tsm_buf_view(&r->body),
                                  .first = INT64_MAX,
                                  .last = INT64_MIN};
-    if (tsm_call_asks_rights(r) && !tsm_access_database(m, r->user, TSM_PRIVILEGE_READ, database))
-        return tsm_err_set(err, TSM_EACCESS, "an edit requires READ and WRITE on %.*s",
-                           (int)database.n, database.p);
     struct tsm_account *before = tsm_account_enter(&r->account);
     int rc = read_step(r, &e, err);
     tsm_account_enter(NULL); /* other threads free what the service proposes */
@@ -187,12 +184,22 @@ static void answer(struct tsm_request *r, struct tsm_str database)
     tsm_buf_release(&token);
 }
 
+/* False: an answer has been set. */
+static bool may_remove(struct tsm_request *r, struct tsm_str database)
+{
+    if (tsm_call_asks_rights(r) &&
+        !tsm_access_database(tsm_call(r)->meta, r->user, TSM_PRIVILEGE_ALL, database))
+        tsm_request_error(r, TSM_HTTP_FORBIDDEN, "an edit requires ALL PRIVILEGES on %.*s",
+                          (int)database.n, database.p);
+    return !r->status;
+}
+
 static void work(struct tsm_request *r)
 {
     struct tsm_str database = tsm_parameter(&r->url, TSM_STR("db"));
     if (!tsm_call(r)->api->service->edit)
         tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "a proxy with --backend cannot edit points");
-    else if (tsm_bucket_enter(r) && tsm_write_allowed(r, database))
+    else if (tsm_bucket_enter(r) && may_remove(r, database) && tsm_write_allowed(r, database))
         answer(r, database);
     tsm_request_done(r);
 }

@@ -153,7 +153,7 @@ static int remove_spans(void *ctx, const struct tsm_removal *r, struct tsm_err *
     return TSM_OK;
 }
 
-/* A dry run needs no WRITE. */
+/* A dry run needs only READ. */
 static int prepare(void *ctx, const struct tsm_edit_plan *plan, struct tsm_buf *warning,
                    struct tsm_err *err)
 {
@@ -168,7 +168,7 @@ static int prepare(void *ctx, const struct tsm_edit_plan *plan, struct tsm_buf *
     if (rc != TSM_EACCESS || !plan->dry_run)
         return rc;
     tsm_buf_reset(warning);
-    tsm_buf_printf(warning, "%s is not checked: that needs WRITE",
+    tsm_buf_printf(warning, "%s is not checked: that needs ALL PRIVILEGES",
                    plan->rp.n ? "the future limit" : "the placement in a cluster");
     return TSM_OK;
 }

@@ -215,7 +215,7 @@ static int make_plan(struct tsm_query_ctx *q, const struct tsm_statement *st,
     bool asks = tsm_delete_plan_asks(st);
     int rc = asks && b->catch_up ? b->catch_up(b->ctx, st, q->opt->database, err) : TSM_OK;
     if (rc == TSM_OK && asks)
-        rc = tsm_query_ctx_find(q, q->opt->database, TSM_PRIVILEGE_WRITE, db, err);
+        rc = tsm_query_ctx_find(q, q->opt->database, TSM_PRIVILEGE_ALL, db, err);
     if (rc != TSM_OK)
         return rc;
     size_t n = *db ? (*db)->nrps : 0;

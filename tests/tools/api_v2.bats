@@ -110,6 +110,7 @@ all_routes_work() {
 @test "rights are those of the statements, also at a proxy" {
     tsm-query -d node0 "CREATE DATABASE x; CREATE DATABASE y; CREATE USER r WITH PASSWORD 'r';
         CREATE USER w WITH PASSWORD 'w'; GRANT READ ON x TO r; GRANT WRITE ON x TO w;
+        CREATE USER o WITH PASSWORD 'o'; GRANT ALL ON x TO o;
         CREATE USER a WITH PASSWORD 'a' WITH ALL PRIVILEGES"
     start_node 0 --auth
     TSM_PASSWORD=a start_proxy 2 -u a --auth
@@ -126,6 +127,9 @@ all_routes_work() {
         gives 403 $n $BUCKETS/x/more -X DELETE
         delete 403 $n x
         login=w:w
+        gives 403 $n $BUCKETS/x/more -X DELETE
+        delete 403 $n x
+        login=o:o
         gives 403 $n $BUCKETS -d '{"name":"x/mine"}'
         gives 403 $n $BUCKETS/x/more -X PATCH -d '{}'
         delete 403 $n y

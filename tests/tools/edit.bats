@@ -395,7 +395,7 @@ stops_after() {
     has "m v=1i $old" "n v=2i $new"
 }
 
-@test "READ and WRITE suffice to find a shard's ends; a write limit takes the edit back" {
+@test "ALL suffices to find a shard's ends; a write limit takes the edit back" {
     local later=$((now + 10000000))000000000
     start_node 0 --auth
     must 0 "CREATE USER admin WITH PASSWORD 'a' WITH ALL PRIVILEGES"

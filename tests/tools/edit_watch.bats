@@ -107,7 +107,7 @@ race() {
     grep -q -e --backend body
 }
 
-@test "an edit needs READ and WRITE, and only an administrator passes write limits" {
+@test "an edit needs ALL, and only an administrator passes write limits" {
     start_node 0 --auth
     must 0 "CREATE USER admin WITH PASSWORD 'a' WITH ALL PRIVILEGES"
     texts m >request
@@ -117,6 +117,7 @@ race() {
     for right in READ WRITE; do
         login=admin:a must 0 "GRANT $right ON x TO u"
         step 403 0 watch
+        grep 'requires ALL PRIVILEGES on x' body
     done
     login=admin:a must 0 'GRANT ALL ON x TO u'
     race 0 0

@@ -68,11 +68,11 @@ static struct needs of_kind(enum tsm_statement_kind kind)
     case TSM_STATEMENT_EXPLAIN:
         return (struct needs){"EXPLAIN ANALYZE SELECT v FROM b..m", "READ b"};
     case TSM_STATEMENT_DELETE:
-        return (struct needs){"DELETE FROM m", "WRITE a, WRITE a"};
+        return (struct needs){"DELETE FROM m", "ALL PRIVILEGES a, ALL PRIVILEGES a"};
     case TSM_STATEMENT_DROP_SERIES:
-        return (struct needs){"DROP SERIES WHERE h = 'x'", "WRITE a"};
+        return (struct needs){"DROP SERIES WHERE h = 'x'", "ALL PRIVILEGES a"};
     case TSM_STATEMENT_DROP_FIELD:
-        return (struct needs){"DROP FIELD v FROM m", "WRITE a, WRITE a"};
+        return (struct needs){"DROP FIELD v FROM m", "ALL PRIVILEGES a, ALL PRIVILEGES a"};
     case TSM_STATEMENT_DROP_MEASUREMENT:
         return (struct needs){"DROP MEASUREMENT m", "admin"};
     case TSM_STATEMENT_DROP_SHARD:
@@ -122,7 +122,7 @@ static struct needs of_kind(enum tsm_statement_kind kind)
     case TSM_STATEMENT_ALTER_RETENTION_POLICY:
         return (struct needs){"ALTER RETENTION POLICY p ON a DEFAULT", "admin"};
     case TSM_STATEMENT_DROP_RETENTION_POLICY:
-        return (struct needs){"DROP RETENTION POLICY p ON b", "WRITE b"};
+        return (struct needs){"DROP RETENTION POLICY p ON b", "ALL PRIVILEGES b"};
     case TSM_STATEMENT_CREATE_USER:
         return (struct needs){"CREATE USER x WITH PASSWORD 'y'", "admin"};
     case TSM_STATEMENT_DROP_USER:
@@ -138,7 +138,7 @@ static struct needs of_kind(enum tsm_statement_kind kind)
                               "GROUP BY time(1m) END",
                               "READ b, READ c, WRITE a"};
     case TSM_STATEMENT_DROP_CONTINUOUS_QUERY:
-        return (struct needs){"DROP CONTINUOUS QUERY q ON b", "WRITE b"};
+        return (struct needs){"DROP CONTINUOUS QUERY q ON b", "ALL PRIVILEGES b"};
     case TSM_STATEMENT_CREATE_SUBSCRIPTION:
         return (struct needs){"CREATE SUBSCRIPTION s ON a.p DESTINATIONS ALL 'udp://h:9'", "admin"};
     case TSM_STATEMENT_DROP_SUBSCRIPTION:
@@ -195,7 +195,7 @@ static void every_place(void **state)
         {"SELECT v INTO b.p.:MEASUREMENT FROM /.*/", "READ a, WRITE b"},
         {"SELECT v INTO b..:MEASUREMENT FROM (SELECT v FROM c../x/)", "READ c, WRITE b"},
         {"EXPLAIN SELECT v INTO y FROM b..m", "READ b, WRITE a"},
-        {"DELETE WHERE time < 5", "WRITE a"},
+        {"DELETE WHERE time < 5", "ALL PRIVILEGES a"},
         {"SHOW SERIES CARDINALITY", "READ a"},
         {"SHOW SERIES CARDINALITY ON b FROM c..m", "READ b, READ c"},
         {"SHOW SERIES EXACT CARDINALITY", "READ a"},
@@ -239,7 +239,12 @@ static void who_may(void **state)
         {"SELECT v FROM b..m", 0},
         {"SELECT v INTO y FROM m", OWNER},
         {"SELECT v INTO b..y FROM m", 0},
-        {"DELETE FROM m", WRITE | OWNER},
+        {"DELETE FROM m", OWNER},
+        {"DELETE FROM m WHERE v > 5", OWNER},
+        {"DROP SERIES FROM /./", OWNER},
+        {"DROP FIELD v FROM m", OWNER},
+        {"DROP RETENTION POLICY autogen ON a", OWNER},
+        {"DROP CONTINUOUS QUERY c ON a", OWNER},
         {"DROP MEASUREMENT m", 0},
         {"SHOW DATABASES", READ | WRITE | OWNER | NONE},
         {"SHOW SERIES EXACT CARDINALITY", READ | OWNER},
@@ -261,6 +266,25 @@ static void who_may(void **state)
     tsm_meta_release(&m);
 }
 
+/* Any kind of statement, also a new one. */
+static void writer_runs_nothing(void **state)
+{
+    (void)state;
+    struct tsm_meta m;
+    struct tsm_err err;
+    make_users(&m);
+    for (const char *db = "abc"; *db; db++) {
+        (void)tsm_meta_create_database(&m, tsm_str(db, 1), nullptr, nullptr);
+        assert_int_equal(tsm_meta_set_privilege(&m, TSM_STR("writer"), tsm_str(db, 1),
+                                                TSM_PRIVILEGE_WRITE, nullptr),
+                         TSM_OK);
+    }
+    for (int kind = 0; of_kind(kind).query; kind++)
+        if (kind != TSM_STATEMENT_SHOW_DATABASES && !ask(&m, "writer", of_kind(kind).query, &err))
+            fail_msg("WRITE suffices for %s", of_kind(kind).query);
+    tsm_meta_release(&m);
+}
+
 static void texts(void **state)
 {
     (void)state;
@@ -274,6 +298,14 @@ static void texts(void **state)
         ask(&m, "reader", "select v into b..y from m", &err),
         "reader not authorized to execute statement 'SELECT v INTO b..y FROM m', requires "
         "WRITE on b");
+    /* GRANT WRITE would take READ away. */
+    assert_string_equal(
+        ask(&m, "reader", "select v into y from m", &err),
+        "reader not authorized to execute statement 'SELECT v INTO y FROM m', requires "
+        "ALL PRIVILEGES on a");
+    assert_string_equal(
+        ask(&m, "writer", "delete from m", &err),
+        "writer not authorized to execute statement 'DELETE FROM m', requires ALL PRIVILEGES on a");
     assert_string_equal(
         ask(&m, "none", "select v from m", &err),
         "none not authorized to execute statement 'SELECT v FROM m', requires READ on a");
@@ -308,8 +340,9 @@ static void first_admin(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_kind), cmocka_unit_test(every_place), cmocka_unit_test(who_may),
-        cmocka_unit_test(texts),      cmocka_unit_test(first_admin),
+        cmocka_unit_test(every_kind),  cmocka_unit_test(every_place),
+        cmocka_unit_test(who_may),     cmocka_unit_test(texts),
+        cmocka_unit_test(first_admin), cmocka_unit_test(writer_runs_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

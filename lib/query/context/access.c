@@ -111,19 +111,22 @@ static int of_continuous(const struct walk *w, const struct tsm_statement *st, i
     return rc == TSM_OK && c->select ? walk_select(&on, c->select) : rc;
 }
 
-enum { READ = TSM_PRIVILEGE_READ, WRITE = TSM_PRIVILEGE_WRITE };
+enum { READ = TSM_PRIVILEGE_READ, ALL = TSM_PRIVILEGE_ALL };
 
 /* A kind without a line is for admins only. tests/unit/test_access.c has the same list; it does not
- * compile when a new kind is missing there. */
+ * compile when a new kind is missing there.
+ *
+ * Whatever removes points needs ALL. So does dropping a continuous query, as raw points would then
+ * expire without their results. SELECT INTO and continuous queries only add and overwrite. */
 static const struct rule {
     rule_fn *walk;
     int32_t privilege;
 } rules[] = {
     [TSM_STATEMENT_SELECT] = {of_select, READ},
     [TSM_STATEMENT_EXPLAIN] = {of_select, READ},
-    [TSM_STATEMENT_DELETE] = {of_show, WRITE},
-    [TSM_STATEMENT_DROP_SERIES] = {of_show, WRITE},
-    [TSM_STATEMENT_DROP_FIELD] = {of_show, WRITE},
+    [TSM_STATEMENT_DELETE] = {of_show, ALL},
+    [TSM_STATEMENT_DROP_SERIES] = {of_show, ALL},
+    [TSM_STATEMENT_DROP_FIELD] = {of_show, ALL},
     [TSM_STATEMENT_DROP_MEASUREMENT] = {admin, 0},
     [TSM_STATEMENT_DROP_SHARD] = {admin, 0},
     [TSM_STATEMENT_SHOW_DATABASES] = {anybody, 0},
@@ -148,14 +151,14 @@ static const struct rule {
     [TSM_STATEMENT_DROP_DATABASE] = {admin, 0},
     [TSM_STATEMENT_CREATE_RETENTION_POLICY] = {admin, 0},
     [TSM_STATEMENT_ALTER_RETENTION_POLICY] = {admin, 0},
-    [TSM_STATEMENT_DROP_RETENTION_POLICY] = {of_ddl, WRITE},
+    [TSM_STATEMENT_DROP_RETENTION_POLICY] = {of_ddl, ALL},
     [TSM_STATEMENT_CREATE_USER] = {admin, 0},
     [TSM_STATEMENT_DROP_USER] = {admin, 0},
     [TSM_STATEMENT_SET_PASSWORD] = {admin, 0},
     [TSM_STATEMENT_GRANT] = {admin, 0},
     [TSM_STATEMENT_REVOKE] = {admin, 0},
     [TSM_STATEMENT_CREATE_CONTINUOUS_QUERY] = {of_continuous, READ},
-    [TSM_STATEMENT_DROP_CONTINUOUS_QUERY] = {of_continuous, WRITE},
+    [TSM_STATEMENT_DROP_CONTINUOUS_QUERY] = {of_continuous, ALL},
     [TSM_STATEMENT_CREATE_SUBSCRIPTION] = {admin, 0},
     [TSM_STATEMENT_DROP_SUBSCRIPTION] = {admin, 0},
 };
@@ -205,9 +208,18 @@ bool tsm_access_database(const struct tsm_meta *m, struct tsm_str user, int32_t 
     return u && may(u, privilege, database);
 }
 
+static int add_need(void *sum, const struct tsm_need *n)
+{
+    struct tsm_need *s = sum;
+    if (tsm_str_eq(n->database, s->database))
+        s->privilege |= n->privilege;
+    return TSM_OK;
+}
+
 struct question {
     const struct tsm_user *user;
     const struct tsm_statement *st;
+    struct tsm_str database; /* of the query */
     struct tsm_err *err;
 };
 
@@ -217,6 +229,10 @@ static int check(void *ctx, const struct tsm_need *n)
     struct tsm_buf text = {0};
     if (!n->admin && may(q->user, n->privilege, n->database))
         return TSM_OK;
+    /* A GRANT replaces the one before, so the message names all that the database needs. */
+    struct tsm_need whole = *n;
+    static_assert(TSM_PRIVILEGE_ALL == (TSM_PRIVILEGE_READ | TSM_PRIVILEGE_WRITE));
+    tsm_access_needs(q->st, q->database, add_need, &whole);
     tsm_statement_print(&text, q->st);
     if (text.len > 700)
         text.len = 700;
@@ -224,7 +240,7 @@ static int check(void *ctx, const struct tsm_need *n)
     if (n->admin)
         tsm_buf_puts(&text, "admin privilege");
     else
-        tsm_buf_printf(&text, "%s on %.*s", tsm_privilege_name(n->privilege), (int)n->database.n,
+        tsm_buf_printf(&text, "%s on %.*s", tsm_privilege_name(whole.privilege), (int)n->database.n,
                        n->database.p);
     int rc = tsm_err_set(q->err, TSM_EACCESS, "%.*s not authorized to execute statement '%.*s",
                          (int)q->user->name.n, q->user->name.p, (int)text.len,
@@ -242,7 +258,7 @@ int tsm_access_query(const struct tsm_meta *m, struct tsm_str user, const struct
             return TSM_OK;
         return tsm_err_set(err, TSM_EACCESS, "create admin user first or disable authentication");
     }
-    struct question q = {.user = find_user(m, user), .err = err};
+    struct question q = {.user = find_user(m, user), .database = database, .err = err};
     if (!q.user)
         return tsm_err_set(err, TSM_EACCESS, "no user provided");
     int rc = TSM_OK;

@@ -12,7 +12,7 @@
 /* What a statement needs: that the user is an admin, or has a privilege on a database. */
 struct tsm_need {
     bool admin;
-    int32_t privilege;       /* TSM_PRIVILEGE_READ or TSM_PRIVILEGE_WRITE */
+    int32_t privilege;       /* TSM_PRIVILEGE_READ, _WRITE or _ALL */
     struct tsm_str database; /* empty: neither the statement nor the query names one */
 };
 

@@ -61,7 +61,7 @@ int tsm_query_ctx_database(struct tsm_query_ctx *q, struct tsm_str name, struct 
 bool tsm_query_ctx_is_admin(const struct tsm_query_ctx *q);
 bool tsm_query_ctx_may(const struct tsm_query_ctx *q, int32_t privilege, struct tsm_str database);
 
-/* Finds a database that the user may read (TSM_PRIVILEGE_READ) or write (TSM_PRIVILEGE_WRITE).
+/* Finds a database on which the user has a privilege, such as TSM_PRIVILEGE_READ.
  * TSM_EQUERY: "database not found: x", or the user may not. The privileges have been checked before
  * the query began (access.h). This second check catches what the first one may have missed. */
 int tsm_query_ctx_find(struct tsm_query_ctx *q, struct tsm_str database, int32_t privilege,
