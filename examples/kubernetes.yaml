@@ -119,7 +119,7 @@ spec:
             - {name: secret, mountPath: /run/tsmkit, readOnly: true}
             - {name: tmp, mountPath: /tmp}
             - {name: tmp, mountPath: /var/tmp}
-      # Any client may create the first administrator. So a new volume joins without an HTTP port,
+      # The first administrator must be created in a pod. A new volume joins without an HTTP port,
       # and the server starts only when the group has an administrator.
       initContainers:
         - name: join

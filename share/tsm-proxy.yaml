@@ -28,6 +28,7 @@ auth: false
 no-auth: false
 ping-auth: false
 metrics-auth: false
+remote-first-admin: false
 allow-origins: ""
 
 # ---- how the proxy logs in; the password is in password-file, or in TSM_PASSWORD ----

@@ -59,6 +59,7 @@ auth: false
 no-auth: false
 ping-auth: false
 metrics-auth: false
+remote-first-admin: false
 jwt-secret: ""
 allow-origins: ""
 

@@ -31,7 +31,7 @@ struct values {
     struct tsm_common common;
     const char *cluster, *backends, *peers, *bind, *tls_certificate, *tls_key, *tls_min_version,
         *jwt_secret, *allow_origins, *password_file, *page;
-    bool auth, no_auth, no_tls, ping_auth, metrics_auth, log_requests;
+    bool auth, no_auth, no_tls, ping_auth, metrics_auth, remote_first_admin, log_requests;
     int64_t query_timeout, log_queries_after;
     uint64_t threads, max_connections, max_body, max_queries, query_memory, spool_size, drain_limit;
 };
@@ -98,6 +98,9 @@ static const struct tsm_option options[] = {
      NULL, NULL, &opt.ping_auth},
     {0, "metrics-auth", TSM_OPT_FLAG, NULL,
      "with --auth: /metrics and /debug/vars need credentials, too", NULL, NULL, &opt.metrics_auth},
+    {0, "remote-first-admin", TSM_OPT_FLAG, NULL,
+     "with --auth: any client may create the first administrator, not only a local one", NULL, NULL,
+     &opt.remote_first_admin},
     {0, "allow-origins", TSM_OPT_NAMES, "LIST",
      "origins of web pages that may read and write, e.g. 'http://grafana:3000'; *: all "
      "(default: none)",
@@ -128,13 +131,13 @@ static const struct tsm_option options[] = {
 /* What a running proxy takes from its configuration when it gets SIGHUP. */
 static const char reloaded[] =
     "tls-certificate tls-key auth ping-auth metrics-auth allow-origins max-body-size query-memory "
-    "query-timeout log-queries-after log-requests quiet tls-min-version";
+    "query-timeout log-queries-after log-requests quiet tls-min-version remote-first-admin";
 
 static const struct tsm_heading headings[] = {
     {"servers", "cluster backend peer"},
     {"spool", "data spool-size drain-limit"},
     {"HTTP", "bind page max-connections max-body-size log-requests"},
-    {"security", "tls-* no-tls *auth jwt-secret allow-origins"},
+    {"security", "tls-* no-tls *auth remote-first-admin jwt-secret allow-origins"},
     {"queries", "*quer* influxdb-version"},
     {0},
 };
@@ -221,6 +224,7 @@ static struct tsm_api_options api_options(void)
         .jwt_secret = tsm_given(opt.jwt_secret),
         .ping_auth = opt.ping_auth,
         .metrics_auth = opt.metrics_auth,
+        .remote_first_admin = opt.remote_first_admin,
         .folder = opt.common.data,
         .reserve = TSM_RESERVE_DEFAULT,
         .query_threads = 1,

@@ -111,6 +111,7 @@ static struct tsm_api_options api_options(void)
         .jwt_secret = tsm_given(opt.jwt_secret),
         .ping_auth = opt.ping_auth,
         .metrics_auth = opt.metrics_auth,
+        .remote_first_admin = opt.remote_first_admin,
         .folder = opt.common.data,
         .reserve = opt.reserve,
         .query_threads = tsm_jobs(&program),

@@ -193,6 +193,9 @@ static const struct tsm_option options[] = {
      NULL, NULL, &opt.ping_auth},
     {0, "metrics-auth", TSM_OPT_FLAG, NULL,
      "with --auth: /metrics and /debug/vars need credentials, too", NULL, NULL, &opt.metrics_auth},
+    {0, "remote-first-admin", TSM_OPT_FLAG, NULL,
+     "with --auth: any client may create the first administrator, not only a local one", NULL, NULL,
+     &opt.remote_first_admin},
     {0, "jwt-secret", TSM_OPT_STRING, "TEXT",
      "accept JSON web tokens that are signed with this secret", NULL, "TSM_JWT_SECRET",
      &opt.jwt_secret},
@@ -345,12 +348,12 @@ static const char reloaded[] =
     "tls-certificate tls-key auth ping-auth metrics-auth jwt-secret allow-origins max-body-size "
     "max-row-limit query-memory request-memory query-timeout max-select-points max-select-series "
     "jobs max-select-buckets log-queries-after log-requests quiet max-series-per-database "
-    "stale-reads tls-min-version";
+    "stale-reads tls-min-version remote-first-admin";
 
 static const struct tsm_heading headings[] = {
     {"data and configuration", "data *-dir *config role flush"},
     {"HTTP", "bind socket page max-connections max-body-size log-requests"},
-    {"security", "tls-* no-tls *auth jwt-secret allow-origins ca-file"},
+    {"security", "tls-* no-tls *auth remote-first-admin jwt-secret allow-origins ca-file"},
     {"queries", "*quer* max-select-* max-row-limit *-version continuous-*"},
     {"writes", "future-limit max-series-* subscri*"},
     {"UDP", "udp-*"},

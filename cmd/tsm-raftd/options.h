@@ -13,7 +13,8 @@ struct values {
     const char *role, *bind, *socket, *page, *backup_bind, *address, *raft_bind, *cluster_key,
         *join, *map, *url, *raft_certificate, *raft_key, *raft_authority, *tls_certificate,
         *tls_key, *tls_min_version, *jwt_secret, *allow_origins, *pool_keys, *password_file, *dense;
-    bool auth, no_auth, no_tls, ping_auth, metrics_auth, log_requests, stale_reads, flush;
+    bool auth, no_auth, no_tls, ping_auth, metrics_auth, remote_first_admin, log_requests,
+        stale_reads, flush;
     int64_t continuous_catch_up;
     int64_t flush_interval, retention_interval, continuous_interval, compact_interval,
         monitor_interval, scrub_interval, future_limit, store_timeout, query_timeout,

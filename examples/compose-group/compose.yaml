@@ -1,5 +1,5 @@
 # A group of three, which keeps working while any one is down: see docs/container.md.
-# It needs the file cluster.key. Create the administrator right after the first start.
+# It needs the file cluster.key. Create the administrator inside a container.
 x-member: &member
   image: localhost/tsmkit
   restart: unless-stopped

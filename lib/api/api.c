@@ -105,14 +105,15 @@ bool tsm_api_has_auth(const struct tsm_api *api)
 }
 
 /* For a port beyond loopback. */
-static void warn_if_open(const struct tsm_api *api, const struct tsm_http_options *http)
+static void warn_if_open(const struct tsm_api *api, const struct tsm_http_options *http,
+                         const struct tsm_api_options *opt)
 {
     const struct tsm_service *s = api->service;
     const struct tsm_meta *m = NULL;
     bool auth = api->auth || tsm_protection_logins(s->protection) == TSM_LOGINS_DEMANDED;
     const char *can = auth ? NULL : "read and change all data; use --auth";
-    if (!can && s->flush && s->backend->meta(s->backend->ctx, &m, NULL) == TSM_OK &&
-        !tsm_access_has_admin(m))
+    if (!can && opt->remote_first_admin && s->flush &&
+        s->backend->meta(s->backend->ctx, &m, NULL) == TSM_OK && !tsm_access_has_admin(m))
         can = "create the first administrator, unless there is one by then";
     tsm_meta_unref(m);
     if (!can)
@@ -170,7 +171,7 @@ int tsm_api_start(const struct tsm_http_options *http, const struct tsm_api_opti
     atomic_store(&api->auth, opt->auth_enabled);
     int rc = tsm_http_start(&o, &api->app, &api->http, err);
     if (rc == TSM_OK && open && http->log)
-        warn_if_open(api, http);
+        warn_if_open(api, http, opt);
     if (rc == TSM_OK)
         *out = api;
     else

@@ -20,6 +20,7 @@ struct tsm_api_options {
     bool auth_enabled;            /* but who may open the Unix socket needs no credentials */
     const char *jwt_secret;       /* NULL: no JSON web tokens */
     bool ping_auth, metrics_auth; /* see TSM_API_PING and TSM_API_METRICS */
+    bool remote_first_admin;      /* a client on another machine may create the first admin */
     unsigned query_threads;       /* of one query */
     uint64_t max_row_limit;       /* rows of an answer that is not chunked; 0: any */
     uint64_t query_memory;        /* bytes per query */

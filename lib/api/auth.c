@@ -397,7 +397,7 @@ bool tsm_api_log_in(struct tsm_request *r, bool *slow)
     if (holder)
         return admit_holder(r, holder);
     if (!tsm_access_has_admin(tsm_call(r)->meta))
-        return true; /* everybody may create the first admin */
+        return true; /* /query decides who may create the first admin */
     if (!read_credentials(r, &c))
         return secret.n ? admit_new_holder(r, secret, slow)
                         : refuse(r, "unable to parse authentication credentials");

@@ -123,6 +123,7 @@ struct tsm_api_call {
     uint64_t row_limit; /* of an answer without chunks; 0: none */
     bool current;       /* tsm_call_enter() has waited for all acknowledged writes */
     bool only_points;   /* its statements read or delete points, and need no fresh catalog */
+    bool from_afar;     /* a query whose client is on another machine */
 };
 
 static inline struct tsm_api_call *tsm_call(const struct tsm_request *r)

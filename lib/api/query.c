@@ -470,11 +470,18 @@ static bool is_allowed(struct tsm_query_request *q)
         if (wants_sheet(q) || !tsm_request_may_change(r))
             return false;
     }
+    tsm_call(r)->from_afar = !tsm_request_is_from_here(r);
     if (!tsm_call_asks_rights(r))
         return true;
     int rc = tsm_access_query(tsm_call(r)->meta, r->user, &q->ast, q->database, &err);
     if (rc != TSM_OK && tsm_call_catch_up(r))
         rc = tsm_access_query(tsm_call(r)->meta, r->user, &q->ast, q->database, &err);
+    if (!tsm_call(r)->meta->nusers && tsm_call(r)->from_afar &&
+        !tsm_call(r)->opt->remote_first_admin)
+        rc = tsm_err_set(&err, TSM_EACCESS,
+                         "create admin user first, on the machine of a node: with tsm-query "
+                         "-d DIR, or at 127.0.0.1 without a reverse proxy; or start the server "
+                         "with --remote-first-admin");
     if (rc == TSM_OK || r->status)
         return rc == TSM_OK;
     for (size_t i = 0; i < q->ast.nstatements; i++)

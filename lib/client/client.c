@@ -613,6 +613,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     headers = add_header(c, headers, "X-Tsm-Index", r->index);
     headers = add_header(c, headers, "X-Request-Id", r->id);
     headers = add_header(c, headers, "X-Tsm-For", r->addressee);
+    headers = add_header(c, headers, "Via", tsm_str_of(r->forwarded ? "1.1 tsmkit" : ""));
     headers = add_header(c, headers, "Authorization", r->authorization);
     headers = add_header(c, headers, "X-Tsm-Credential", r->credential);
     headers = c->curl.slist_append(headers, "X-Tsm-On-Close: cancel");

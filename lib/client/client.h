@@ -96,6 +96,7 @@ struct tsm_client_request {
     struct tsm_str id;                /* X-Request-Id */
     struct tsm_str addressee;         /* X-Tsm-For: meta/addressee.h */
     struct tsm_last_address *address; /* Is used and updated; NULL unless the id is checked. */
+    bool forwarded;                   /* Via: it is that of a client on another machine */
     bool anonymous;                   /* without the client's own credentials */
     bool once;       /* it would do harm when it is done twice: see client/target.h */
     int64_t timeout; /* nanoseconds; 0: that of the client */

@@ -118,6 +118,23 @@ void tsm_request_host(struct tsm_buf *out, const struct tsm_request *r)
     tsm_buf_puts(out, *text ? text : "@");
 }
 
+/* nginx adds no header unless it is told to, but gives itself away by HTTP/1.0. */
+bool tsm_request_is_from_here(const struct tsm_request *r)
+{
+    static const char *const relayed[] = {"Forwarded",        "X-Forwarded-For",
+                                          "X-Forwarded-Host", "X-Forwarded-Proto",
+                                          "X-Real-IP",        "Via"};
+    struct tsm_buf host = {0};
+    tsm_request_host(&host, r);
+    bool here = (tsm_str_starts(tsm_buf_view(&host), TSM_STR("127.")) ||
+                 tsm_str_eq(tsm_buf_view(&host), TSM_STR("::1"))) &&
+                !tsm_request_is_http_1_0(r);
+    tsm_buf_release(&host);
+    for (size_t i = 0; i < sizeof relayed / sizeof *relayed; i++)
+        here = here && !tsm_request_field(r, relayed[i]).p;
+    return r->local || here;
+}
+
 /* Makes an id for the request: a UUID of version 1, of the time and a counter. */
 static void make_id(struct tsm_request *r)
 {

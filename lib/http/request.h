@@ -113,6 +113,9 @@ void tsm_request_form(struct tsm_request *r);
 struct tsm_str tsm_request_value(const struct tsm_request *r, struct tsm_str name);
 /* Appends the client's IP address, or "@" for the Unix socket. */
 void tsm_request_host(struct tsm_buf *out, const struct tsm_request *r);
+/* Whether the client is on this machine: on the Unix socket, or on loopback with no sign of a
+ * reverse proxy. */
+[[nodiscard]] bool tsm_request_is_from_here(const struct tsm_request *r);
 bool tsm_request_takes_gzip(const struct tsm_request *r);
 bool tsm_request_is_http_1_0(const struct tsm_request *r);
 

@@ -157,6 +157,7 @@ static int ask(void *unbegun, struct tsm_target *t, struct tsm_err *err)
         .accept = accept.n && !what->own ? tsm_arena_str(&r->arena, accept).p : NULL,
         .authorization = tsm_relay_credentials(r, &scratch),
         .index = tsm_request_field(r, "X-Tsm-Index"),
+        .forwarded = tsm_call(r)->from_afar,
         .anonymous = true,
         .once = changes,
         .repeatable = true,

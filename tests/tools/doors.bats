@@ -168,9 +168,10 @@ END
     }
     node=(tsm-raftd -d node0 --backup-bind none)
     says ':8086 read' "${node[@]}" --influxdb-config /dev/null
-    says ':8086 create' "${node[@]}" --bind :8086 --auth
-    tsm-query -d node0 "$USERS"
     says '' "${node[@]}" --bind :8086 --auth
+    says ':8086 create' "${node[@]}" --bind :8086 --auth --remote-first-admin
+    tsm-query -d node0 "$USERS"
+    says '' "${node[@]}" --bind :8086 --auth --remote-first-admin
     says ':7076 read' tsm-proxy -d node1 --bind :7076 --backend 127.0.0.1:1
     start_node 2
     stop 2

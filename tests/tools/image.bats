@@ -261,7 +261,7 @@ use_service() {
     schedule "${pods[@]}"
     for pod in "${pods[@]}"; do
         wait_until grep -q 'no answer from' "$pod.log"
-        probe "$pod" liveness 000 # nobody can claim the administrator's place
+        probe "$pod" liveness 000 # a new volume joins without an HTTP port
     done
     publish_names
     pods_ready "${pods[@]}"
@@ -398,7 +398,9 @@ END
     done
     wait_until inside a sh -c "$health"
     inside a tsm-cluster wait --voters 3 --timeout "${TEST_PATIENCE}s"
-    inside a tsm-query "CREATE USER admin WITH PASSWORD 'secret' WITH ALL PRIVILEGES"
+    local first="CREATE USER admin WITH PASSWORD 'secret' WITH ALL PRIVILEGES"
+    inside b curl -s a:8086/query --data-urlencode "q=$first" | grep -e --remote-first-admin
+    inside a tsm-query "$first"
     inside a tsm-ingest -q -b plant <<<'m v=1 1'
     stop a KILL 137
     written() {
