@@ -306,9 +306,7 @@ DEBIAN_BUILD = $(DEBIAN_COMPILER) pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzd
 DEBIAN_CHECK = $(DEBIAN_BUILD) libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
 	python3 procps openssl python3-msgpack
 DEBIAN_ROOTFS = binutils ca-certificates curl influxdb influxdb-client less mawk procps wget
-# Only the last release, which the upgrade tests build, needs these.
-DEBIAN_RELEASES = libmicrohttpd-dev libgnutls28-dev libpcre2-dev
-DEBIAN_TEST = $(DEBIAN_CHECK) $(DEBIAN_RELEASES) ccache $(DEBIAN_CLANG) python3-influxdb python3-pandas postgresql prometheus nginx-light \
+DEBIAN_TEST = $(DEBIAN_CHECK) ccache $(DEBIAN_CLANG) python3-influxdb python3-pandas postgresql prometheus nginx-light \
 	collectd-core \
 	mosquitto mosquitto-clients strace iproute2 iptables chromium fonts-dejavu-core $(DEBIAN_DBUS) \
 	$(DEBIAN_ROOTFS) buildah umoci bubblewrap iproute2 python3-yaml $(DEBIAN_COMPOSE)

@@ -329,7 +329,7 @@ static const char *name_on(struct tsm_buf *out, struct tsm_str name, struct tsm_
 static void warn_of_extension(const struct tsm_continuous_item *q)
 {
     struct tsm_feature form = q->select ? tsm_select_feature(q->select) : (struct tsm_feature){0};
-    if (!form.level)
+    if (!*form.name)
         return;
     struct tsm_buf name = {0};
     say("warning: influxd cannot run the continuous query %s: it has %s",

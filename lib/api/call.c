@@ -168,12 +168,14 @@ static bool is_large_write(const struct tsm_request *r)
            length >= TSM_SPARES_BODY / (r->content_encoding.n ? PACKED : 1);
 }
 
-/* Only proxies and nodes tell which map they know, and up to 0.4.0 they sent no X-Tsm-On-Close.
- * The requests of 0.5.0 and 0.6.0 are those of 0.7.0. Later ones have TSM_RELEASE_HEADER. */
-static bool is_from_old_proxy(const struct tsm_request *r)
+/* Only proxies and nodes tell which map they know. One that is too old would give wrong answers. */
+static bool is_below_floor(struct tsm_request *r)
 {
-    return tsm_str_starts(r->path, TSM_STR("/cluster/")) &&
-           tsm_parameter(&r->url, TSM_STR("known")).n && !tsm_request_ends_with_client(r);
+    if (!tsm_str_starts(r->path, TSM_STR("/cluster/")) ||
+        !tsm_parameter(&r->url, TSM_STR("known")).n)
+        return false;
+    struct tsm_str version = tsm_request_field(r, TSM_RELEASE_HEADER);
+    return !version.n || tsm_release_check("", tsm_arena_str(&r->arena, version).p, NULL) != TSM_OK;
 }
 
 void tsm_call_begin(void *api, struct tsm_request *r)
@@ -191,7 +193,7 @@ void tsm_call_begin(void *api, struct tsm_request *r)
         tsm_request_header(r, TSM_RELEASE_HEADER, TSM_STR(TSM_VERSION_TEXT));
     if (r->route && tsm_request_origin_is_allowed(r))
         add_cors(r);
-    if (r->route && is_from_old_proxy(r))
+    if (r->route && is_below_floor(r))
         tsm_request_error(r, TSM_HTTP_BAD_REQUEST,
                           "this server needs tsmkit " TSM_RELEASE_FLOOR
                           " or later on proxies and nodes: upgrade this one");

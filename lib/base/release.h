@@ -5,7 +5,7 @@
 #include "base/err.h"
 
 /* Moves together with TSM_LEVEL_FLOOR (meta/level.h). */
-#define TSM_RELEASE_FLOOR "0.7.0"
+#define TSM_RELEASE_FLOOR "0.8.0"
 /* In requests and responses of our programs, this HTTP header names their release. */
 #define TSM_RELEASE_HEADER "X-Tsmkit-Version"
 

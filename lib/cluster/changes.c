@@ -1,4 +1,4 @@
-/* cluster/changes.c: proposes a statement, if every member can carry it out. */
+/* cluster/changes.c: checks a statement, and proposes it. */
 #include "base/account.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
@@ -10,28 +10,6 @@
 #include "query/context/downsampled.h"
 #include "store/disk/folder_names.h"
 #include "base/banned.h"
-
-/* Refuses a statement that a member cannot carry out, or a group that gets it with the map. */
-static int check_statement(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
-{
-    const struct tsm_meta *m;
-    struct tsm_raft_status st;
-    if (tsm_change_check_proposal(c, TSM_LEVEL_FLOOR, NULL) == TSM_OK)
-        return TSM_OK;
-    int rc = n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
-    if (rc != TSM_OK)
-        return rc;
-    tsm_node_raise_level(n);
-    rc = tsm_change_check_proposal(c, atomic_load(&n->level), err);
-    if (rc != TSM_OK || !n->sharding.follower || tsm_node_change_is_own(c))
-        return rc;
-    tsm_raft_status(n->raft, &st);
-    rc = tsm_engine_meta(n->engine, &m, err);
-    if (rc == TSM_OK)
-        rc = tsm_change_check_groups(c, &m->map, st.cluster, err);
-    tsm_meta_unref(m);
-    return rc;
-}
 
 /* Before the log, as applying an entry must not depend on a member's disk or clock. */
 static int check_machine(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
@@ -128,8 +106,6 @@ int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
     int rc = tsm_node_failure(n, err);
     if (rc == TSM_OK && !c->map.n && !tsm_node_change_is_own(c))
         rc = tsm_node_check_current(&n->sharding, err);
-    if (rc == TSM_OK)
-        rc = check_statement(n, c, err);
     if (rc == TSM_OK)
         rc = check_machine(n, c, err);
     if (rc == TSM_OK)

@@ -69,7 +69,7 @@ void tsm_node_stamp(void *node, uint8_t *p, size_t len, uint64_t term, struct ts
     struct tsm_data_node *n = node;
     if (term) {
         struct tsm_clock_reading c = adjust(n, time);
-        if (c.earliest == c.latest || atomic_load(&n->level) < TSM_LEVEL_DOUBT)
+        if (c.earliest == c.latest)
             tsm_entry_stamp(p, len, c.now);
         else
             tsm_entry_stamp_in_doubt(p, len, c);

@@ -39,7 +39,7 @@ int tsm_replay_guard(struct tsm_data_node *n, const struct tsm_change *c, struct
         return n->nowed ? tsm_raft_checkpoint_before(n->raft, WAIT_MS, err) : TSM_OK;
     const struct tsm_log_rules rules = tsm_node_rules(n);
     bool barrier = rules.extensions && is_barrier(n, c);
-    /* Members of 0.7.0 flush here, too. No replay depends on this snapshot. */
+    /* Members of 0.8.0 flush here, too. No replay depends on this snapshot. */
     bool first = n->grouped && !atomic_load(&n->stored);
     if ((!barrier && !first) || tsm_raft_checkpoint_before(n->raft, WAIT_MS, NULL) == TSM_OK)
         return TSM_OK;

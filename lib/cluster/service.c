@@ -187,7 +187,7 @@ static bool propose_part(struct tsm_write *w, struct tsm_entry_encoder *e, size_
                                   .db = w->db,
                                   .rp = w->rp,
                                   .limited = w->limited,
-                                  .packs = atomic_load(&w->node->level) >= TSM_LEVEL_PACKED};
+                                  .packs = true};
     own->proposal.bytes = tsm_entry_batch(e, &head, w->points, from, to, &own->proposal.len);
     atomic_fetch_add(&w->left, 1);
     size_t len = own->proposal.len;

@@ -225,7 +225,7 @@ int tsm_parser_order_by(struct tsm_parser *p, bool *ordered, bool *named, bool *
     return parse_time_order(p, ordered, named, descending);
 }
 
-/* Release 0.7.0 reads a first key that begins with a number only in parentheses, so it gets them. A
+/* A first key that begins with a number gets parentheses, as in stored continuous queries. A
  * number alone is refused as by influxd: in SQL it would mean a column. */
 static int enclose_key(struct tsm_parser *p, struct tsm_lexeme first, struct tsm_expr **key)
 {

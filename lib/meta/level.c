@@ -14,5 +14,5 @@ struct tsm_log_rules tsm_rules_at(uint64_t level)
                                   .notes_drops = level >= 5,
                                   .exact_replay = level >= 5,
                                   .prunes = level >= 7,
-                                  .restores = level >= TSM_LEVEL_RESTORED};
+                                  .restores = level >= 7};
 }

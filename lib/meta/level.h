@@ -10,16 +10,7 @@
 #include <stdint.h>
 
 enum {
-    TSM_LEVEL_FLOOR = 6,        /* The version of the release in base/release.h. */
-    TSM_LEVEL_WATCHED_ROWS = 7, /* The leader voids a delete of rows that were written meanwhile. */
-    TSM_LEVEL_DOUBT = 7,        /* A write in the raft log says how uncertain its time is. */
-    /* A policy can be created as restored, and then takes the expired points of a restore. */
-    TSM_LEVEL_RESTORED = 7,
-    /* Continuous queries may use CASE, corr(), GROUP BY an expression and others. */
-    TSM_LEVEL_SQL = 7,
-    TSM_LEVEL_WHOLE_SELECT = 7, /* A node runs a whole SELECT for a proxy or another node. */
-    TSM_LEVEL_PACKED = 7,       /* A write in the raft log has packed points. */
-    TSM_LEVEL_SWEEPS = 7, /* A continuous query has two times, and a policy can be downsampled. */
+    TSM_LEVEL_FLOOR = 7, /* The version of the release in base/release.h. */
 };
 
 /* An entry must have the effect that it had when it was logged. Tools, which apply changes without
@@ -36,7 +27,7 @@ struct tsm_log_rules {
     bool notes_drops;  /* A dropped name is reusable once its groups confirm the drop. */
     bool exact_replay; /* The rules of cluster/replay.h hold. */
     bool prunes;       /* The catalog forgets shard groups whose shards were dropped. */
-    bool restores;     /* See TSM_LEVEL_RESTORED. */
+    bool restores;     /* A policy can be created as restored, and then takes expired points. */
 };
 
 struct tsm_log_rules tsm_rules_at(uint64_t level);

@@ -259,11 +259,7 @@ static const struct tsm_remote_source *sole(const struct tsm_select_source *sour
             return NULL;
         found = &s->list[i];
     }
-    for (size_t i = 0; found && i < s->meta->map.ngroups; i++)
-        if (s->meta->map.groups[i].number == found->group.number &&
-            s->meta->map.groups[i].level >= TSM_LEVEL_WHOLE_SELECT)
-            return &found->remote;
-    return NULL;
+    return found ? &found->remote : NULL;
 }
 
 /* ---- a map that changes while a SELECT runs -------------------------------------------------- */
@@ -641,7 +637,7 @@ int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *
                            c->database.p);
     if (tsm_meta_moves(meta) && is_closed(db))
         return tsm_err_set(err, TSM_EMOVED, "a measurement is moving to another group");
-    int rc = tsm_change_check_groups(c, &meta->map, 0, err);
+    int rc = TSM_OK;
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
         if (meta->map.ngroups == 1 || tsm_scope_may_lose(db, st, groups[i].number))
             rc = delete_in(meta, db, &groups[i], st, *c, err);

@@ -225,22 +225,10 @@ int tsm_sweeps_find_borders(const struct tsm_query_options *query, struct tsm_er
     return rc;
 }
 
-/* Release 0.7.0 kept records of its sweeps. If they cannot be dropped, they expire. */
-static void drop_records(const struct round *r)
-{
-    const struct tsm_backend *backend = r->opt->query->backend;
-    const struct tsm_database *db = tsm_meta_database(r->meta, TSM_STR("_internal"));
-    const struct tsm_change c = {.text = TSM_STR("DROP RETENTION POLICY rollups ON _internal"),
-                                 .now = r->now};
-    if (db && tsm_meta_rp(db, TSM_STR("rollups")))
-        (void)backend->change(backend->ctx, &c, NULL);
-}
-
 void tsm_sweeps_prepare(struct tsm_sweeps *all, const struct tsm_continuous_options *opt,
                         struct tsm_last_runs *runs, int64_t now)
 {
     struct round r = {all, opt, .runs = runs, .now = now};
-    bool marked = false;
     begin_round(&r);
     for (size_t i = 0; i < r.list.n; i++) {
         struct tsm_err err = {0};
@@ -253,10 +241,7 @@ void tsm_sweeps_prepare(struct tsm_sweeps *all, const struct tsm_continuous_opti
             postpone(&r, &err, tsm_monotonic() - began);
         else if (own_run(&r)) /* It may be left from a query of the same name. */
             own_run(&r)->sweep_at = 0;
-        marked |= !err.code;
     }
-    if (marked)
-        drop_records(&r);
     end_round(&r);
 }
 

@@ -162,8 +162,6 @@ def check_answers(world, server=None, strong=True):
 
 def check_cluster(world, rng):
     server, strong = world.site.some_server(), rng.random() < 0.5
-    if not (strong or world.site.upgraded):  # older releases may have an outdated catalog
-        server.query("SHOW DATABASES")
     check_answers(world, server, strong)
     for subscriber in world.site.subscribers:
         subscriber.check()

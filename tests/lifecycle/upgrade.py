@@ -33,10 +33,10 @@ AFTERWARDS = ("write", "move", "change_password", "reader", "restart_server", "c
 
 # Operators and functions travel between old and new programs as numbers.
 CONDITIONS = (
-    *(f"n {operator} 3 > 1" for operator in "+-*%&|^"),
-    "n / 3.0 > 1",  # up to 0.7.0, WHERE divided integers without a fraction
+    *(f"n {operator} 3 > 1" for operator in "+-*/%&|^"),
     *(f"n {operator} 3" for operator in "= != < <= > >=".split()),
     "host =~ /[1-5]/ AND host !~ /2/ OR abs(n) = 9",
+    "least(n, 5) + round(n / 3, 1) > 4 AND COALESCE(n, 0) < 9",
 )
 CALLS = "count sum mean min max first last spread median mode stddev".split()
 QUESTIONS = ";".join(
@@ -136,7 +136,7 @@ def roll(w, order, clients, seed):
         for proxy in clients:
             expect(proxy.query(QUESTIONS, LIVE) == answers, "an answer has changed")
         expect(script.step(w, MEANWHILE[number % len(MEANWHILE)], seed + number), "no effect")
-    wait_for("level 7", lambda: all(n.metric("tsmkit_raft_level") >= 7 for n in w.site.nodes))
+    wait_for("level 8", lambda: all(n.metric("tsmkit_raft_level") >= 8 for n in w.site.nodes))
     w.site.order("move", f"{LIVE}.load1", 2)
     for client in clients.values():
         client.progress()

@@ -227,7 +227,7 @@ shards() {
     LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/ahead spawn_member 1 --join "$(raft 0)"
     LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/behind spawn_member 2 --join "$(raft 0)"
     wait_until status_is 0 3
-    wait_until level_is 7
+    wait_until level_is 8
     retry cluster lead "$(raft 0)"
     must 0 'CREATE DATABASE x'
     ask_all 0 'CREATE RETENTION POLICY p ON x DURATION 2h REPLICATION 1'
@@ -530,7 +530,7 @@ level_is() {
 
 # next-raftd stands for a later release, in which entries do something else.
 @test "a group goes on with what is new when all members know it, and refuses who does not" {
-    local level=7
+    local level=8
     run_next() {
         tsm-raftd() { exec "$BUILD/torture/next-raftd" "$@"; }
         spawn_member "$@"

@@ -53,24 +53,12 @@ have_groups() {
     done
 }
 
-@test "beside 0.7.0 all members keep deleted shard groups, and after the upgrade none does" {
+@test "a member of the last release forgets the same shard groups" {
     need_last_release
-    PATH=$old:$PATH spawn_member 1
-    spawn_member 0 --join "$(raft 1)"
-    spawn_member 2 --join "$(raft 1)"
-    formed
+    start_mixed_group
     create
     expire_shards
-    for n in 0 1 2; do wait_until has_live_shards $n 1; done
-    have_groups 21 0 1 2
-    crash 1
-    spawn_member 1
     wait_until have_groups 2 0 1 2
-    crash 0 1 2
-    for n in 0 1 2; do spawn_member $n; done
-    formed
-    wait_until have_groups 2 0 1 2
-    cmp groups0 groups1
     cmp groups0 groups2
 }
 

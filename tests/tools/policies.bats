@@ -163,16 +163,11 @@ corrections_replace() {
     holds 0 'autogen././' '1 4'
 }
 
-@test "a delete by fields is refused until all groups check its rows again" {
+@test "a delete by fields reaches a group of the last release" {
     need_last_release
     two_groups "$old"
     put 204 2 '' 'm v=1 1' 'm v=2,s="ok" 2' 'm v=3,s="bad" 3'
-    fails 2 "DELETE FROM m WHERE s != 'ok'" 'group 2: .* needs level 7'
-    holds 2 m '1 2 3'
-    stop 1
-    start_node 1 --map "$(url 0)"
-    ready 1 2
-    wait_until must 2 "DELETE FROM m WHERE s != 'ok'"
+    must 2 "DELETE FROM m WHERE s != 'ok'"
     holds 2 m '1 2'
 }
 

@@ -603,7 +603,7 @@ wait_a_week() {
 
 # ---- the last release ----
 
-@test "a rollup of the last release goes on without a step, and its records are dropped" {
+@test "a rollup of the last release goes on without a step" {
     need_last_release
     PATH=$old:$PATH begin
     PATH=$old:$PATH serve
@@ -611,7 +611,6 @@ wait_a_week() {
     points 'm v=1' 1 2
     clock 30:10
     wait_until has "$V" '1=1 2=1'
-    wait_until q -e -b _internal 'SHOW MEASUREMENTS'
     points 'm v=1' 3 29:30
     stop 0
     clock 32:10
@@ -620,7 +619,4 @@ wait_a_week() {
     expired() { clock 120:10 && has "$RAW" ''; }
     wait_until expired
     has "$V" '1=1 2=1 3=1 29=1 31=2'
-    run q 'SHOW RETENTION POLICIES ON _internal'
-    [[ $output != *rollups* ]]
-    [ ! -e data/data/_internal/rollups ]
 }

@@ -66,25 +66,6 @@ is_whole() {
     all_have '*.tail'
 }
 
-@test "the fields that deletes of 0.7.0 have recorded are replayed, and ignored" {
-    need_last_release
-    PATH=$old:$PATH spawn_member 0
-    PATH=$old:$PATH spawn_member 1 --join "$(raft 0)"
-    spawn_member 2 --join "$(raft 0)"
-    formed
-    printf 'm %s\n' 'v=1 1' 'v=2,status="bad" 2' | tsm-ingest -q -H "$(url 0)" -b x
-    retry must 0 "DELETE FROM m WHERE status != 'ok'"
-    wait_until grep -q status node0/meta/meta.db
-    crash 0 1 2
-    for n in 0 1 2; do spawn_member $n; done
-    wait_until status_is 0 0
-    for n in 0 1 2; do
-        run -1 retry tsm-query -H "$(url $n)" -b x "DELETE FROM m WHERE status != 'ok'"
-        [[ $output == *status::field* ]]
-        [ "$(tsm-query -H "$(url $n)" -b x -f line 'SELECT * FROM m')" = 'm v=1 1' ]
-    done
-}
-
 # Writes to both shards, through the proxy. No request may fail.
 write_on() {
     local k
@@ -108,12 +89,12 @@ write_on() {
     pids[4]=$!
     for n in 1 0 2; do
         progress
-        has_metric $n 'tsmkit_raft_level 6'
+        has_metric $n 'tsmkit_raft_level 7'
         stop "$n"
         spawn_member $n
         wait_until status_is $n 0
     done
-    for n in 0 1 2; do wait_until has_metric $n 'tsmkit_raft_level 7'; done
+    for n in 0 1 2; do wait_until has_metric $n 'tsmkit_raft_level 8'; done
     progress
     touch enough
     wait "${pids[4]}"
@@ -159,12 +140,17 @@ last(v) FROM m WHERE time >= 6m $by, host fill(carry)
 integral(v) FROM m WHERE time >= 5m $by, host
 first(v), last(v), percentile(v, 90) FROM m WHERE time >= 5m
 v FROM m WHERE time >= 5m LIMIT 3 OFFSET 2
+sum(v > 100), max(least(v, 50)), sum(round(v / 7, 1)) FROM m WHERE time >= 5m $by
+v FROM m WHERE COALESCE(v, 0) > 900 AND greatest(v, 1) < 2000 AND round(v / 3, 1) > 0
+percentile(v, 10) FROM m WHERE time >= 5m $by
+max(v) FROM m GROUP BY host SLIMIT 2 SOFFSET 1
+count(v) FROM m GROUP BY floor(v / 1000) AS bin
 sum(r) FROM (SELECT difference(max(v)) AS r FROM m WHERE time >= 5m $by, host)
 END
     [ "$wrong" = 0 ]
 }
 
-@test "beside 0.7.0, influxd restore refuses a policy with a duration, and names a way" {
+@test "beside the last release, influxd restore stores the expired points of a policy" {
     command -v influxd >/dev/null || skip "no influxd"
     need_last_release
     backup=127.0.0.1:${ports[5]}
@@ -173,22 +159,18 @@ END
     spawn_member 1 --join "$(raft 2)"
     formed
     retry must 0 'CREATE DATABASE x'
-    must 0 'CREATE DATABASE short WITH DURATION 30d'
     put 204 0 '' 'm v=1 1'
-    db=short put 204 0 '' 'm v=2'
+    must 0 'ALTER RETENTION POLICY autogen ON x DURATION 30d'
     influxd backup -portable -host "$backup" saved
-    run -1 influxd restore -portable -host "$backup" -db short -newdb again saved
-    grep 'upgrade all nodes to a release after 0.7.0 first, or use tsm-inspect restore' log0
     influxd restore -portable -host "$backup" -db x -newdb again saved
-    db=again wait_until holds 2 m 1
-    tsm-inspect restore saved new
-    [[ $(tsm-inspect export -b short new) == 'm v=2 '* ]]
+    for n in 0 1 2; do db=again wait_until holds $n m 1; done
+    has_metric 0 'tsmkit_raft_level 7'
 }
 
 @test "a new group takes no entry before it is at the newest feature version" {
     spawn_member 0
     retry must 0 'CREATE DATABASE x'
-    has_metric 0 'tsmkit_raft_level 7'
+    has_metric 0 'tsmkit_raft_level 8'
 }
 
 # as_release VERSION PROGRAM: in the folder `older`, the last release's program reports VERSION.
@@ -200,12 +182,12 @@ as_release() {
 }
 
 @test "a daemon below the floor serves InfluxDB's API to the tools, and nothing else" {
-    as_release 0.6.0 tsm-raftd
+    as_release 0.7.0 tsm-raftd
     PATH=$PWD/older:$PATH spawn_member 0
     retry must 0 'CREATE DATABASE x'
     tsm-ingest -q -H "$(url 0)" -b x <<<'m v=1 1'
     [ "$(tsm-query -H "$(url 0)" -b x -f line 'SELECT * FROM m')" = 'm v=1 1' ]
-    local refusal='runs tsmkit 0.6.0, but this program needs 0.7.0 or later there'
+    local refusal='runs tsmkit 0.7.0, but this program needs 0.8.0 or later there'
     run ! tsm-cluster -H "$(url 0)" status
     [[ $output == *"$refusal"* ]]
     run ! tsm-edit -H "$(url 0)" -b x rename-field m v w
@@ -217,14 +199,17 @@ as_release() {
     wait_until grep "$refusal" log2
 }
 
-@test "a store below the floor is not added, and a proxy of 0.4.0 gets no map" {
-    as_release 0.6.0 tsm-raftd
+@test "a store below the floor is not added, and such a proxy gets no map" {
+    as_release 0.7.0 tsm-raftd
     spawn_member 0
     launch 1 older/tsm-raftd --role store -d store --cluster-key key
     ready 0
     run -1 cluster store add "$(url 1)"
-    [[ $output == *'runs tsmkit 0.6.0'* ]]
-    responds 400 0 'cluster/meta?known=0.0' 'needs tsmkit 0.7.0 or later on proxies'
+    [[ $output == *'runs tsmkit 0.7.0'* ]]
+    local refusal='needs tsmkit 0.8.0 or later on proxies'
+    responds 400 0 'cluster/meta?known=0.0' "$refusal" # 0.7.0 names no release
+    curl -s -H 'X-Tsmkit-Version: 0.7.0' "$(url 0)/cluster/meta?known=0.0" | grep "$refusal"
+    curl -sSf -H 'X-Tsmkit-Version: 0.8.0' -o meta "$(url 0)/cluster/meta?known=0.0"
 }
 
 @test "a new group lets a backup wait for its feature version" {

@@ -28,7 +28,7 @@ misses() {
     ready 2 --voters 3
     curl -s "$(url 2)/metrics" >metrics
     [ "$(grep -c '^tsmkit_member_voter.* 1$' metrics)" = 3 ]
-    grep -x 'tsmkit_raft_level [7-9]' metrics
+    grep -x 'tsmkit_raft_level [89]' metrics
     crash 0 1 2
     spawn_member 2
     misses 'no leader' 2

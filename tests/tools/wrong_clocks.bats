@@ -33,7 +33,6 @@ clocked_group() {
         join=(--join "$(raft 0)")
     done
     formed
-    wait_until has_metric 0 'tsmkit_raft_level [7-9]'
     make_database 0
 }
 

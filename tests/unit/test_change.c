@@ -448,14 +448,13 @@ static int check_at(struct tsm_change c, uint64_t level)
     return tsm_change_check_rules(&c, NULL);
 }
 
-static void used_fields_are_only_replayed(void **state)
+static void used_fields_are_replayed(void **state)
 {
     (void)state;
     static const uint8_t logged[] = {0x0a, 0, 0x12, 1, 'a', 0x18, 1, 0xba, 0x02, 4, 1, 'm', 1, 's'};
     struct tsm_change c;
     assert_int_equal(tsm_change_decode(logged, sizeof logged, &c, NULL), TSM_OK);
     assert_int_equal(check_at(c, 5), TSM_OK);
-    assert_int_equal(tsm_change_check_proposal(&c, 7, NULL), TSM_EQUERY);
 }
 
 static void texts(void **state)
@@ -670,7 +669,7 @@ int main(void)
         cmocka_unit_test(redo_users),
         cmocka_unit_test(redo_continuous),
         cmocka_unit_test(not_made),
-        cmocka_unit_test(used_fields_are_only_replayed),
+        cmocka_unit_test(used_fields_are_replayed),
         cmocka_unit_test(extensions_need_level_4),
         cmocka_unit_test_setup_teardown(refused, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(bytes, make_temp, remove_temp),

@@ -2,11 +2,9 @@
 #include "query/change/change_place.h"
 
 #include "base/protobuf.h"
-#include "base/release.h"
 #include "influxql/extension.h"
 #include "influxql/parser.h"
 #include "query/change/removal.h"
-#include "query/expr/feature.h"
 
 #include "base/banned.h"
 
@@ -104,53 +102,6 @@ int tsm_change_check_rules(const struct tsm_change *c, struct tsm_err *err)
     return known
                ? TSM_OK
                : tsm_err_set(err, TSM_EQUERY, "this needs a higher level: upgrade all nodes first");
-}
-
-static struct tsm_feature feature_of(const struct tsm_statement *st)
-{
-    if (st->kind == TSM_STATEMENT_ALTER_RETENTION_POLICY && st->u.ddl.has_downsample)
-        return (struct tsm_feature){TSM_LEVEL_SWEEPS, .name = "DOWNSAMPLE"};
-    return st->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY
-               ? tsm_select_feature(st->u.continuous.select)
-               : (struct tsm_feature){0};
-}
-
-int tsm_change_check_proposal(const struct tsm_change *c, uint64_t level, struct tsm_err *err)
-{
-    struct tsm_ast ast = {0};
-    struct tsm_feature f = {0};
-    if (c->used_fields.n) /* Its sender would rely on the record in later deletes. */
-        return tsm_err_set(err, TSM_EQUERY, "releases after 0.7.0 keep no such record");
-    if (c->restored && level < TSM_LEVEL_RESTORED)
-        return tsm_err_set(
-            err, TSM_EQUERY,
-            "to restore a policy that has a duration, upgrade all nodes to a release "
-            "after 0.7.0 first, or use tsm-inspect restore");
-    if (c->rows.n && !c->portion.n)
-        f = (struct tsm_feature){TSM_LEVEL_WATCHED_ROWS,
-                                 .name = "DELETE with a condition on fields"};
-    else if (c->start || c->expired)
-        f = (struct tsm_feature){TSM_LEVEL_SWEEPS, .name = "a sweep"};
-    else if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1)
-        f = feature_of(ast.statements);
-    tsm_ast_release(&ast);
-    if (f.level <= TSM_LEVEL_FLOOR || (uint64_t)f.level <= level)
-        return TSM_OK;
-    return tsm_err_set(err, TSM_EQUERY,
-                       "%s needs level %d: upgrade all nodes to a release after " TSM_RELEASE_FLOOR
-                       " first",
-                       f.name, f.level);
-}
-
-int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_map *map,
-                            uint64_t own, struct tsm_err *err)
-{
-    for (size_t i = 0; i < map->ngroups; i++) {
-        const struct tsm_group_entry *g = &map->groups[i];
-        if (g->id != own && g->nmembers && tsm_change_check_proposal(c, g->level, err) != TSM_OK)
-            return tsm_err_wrap(err, TSM_EQUERY, "group %llu", (unsigned long long)g->number);
-    }
-    return TSM_OK;
 }
 
 /* ---- bytes ----------------------------------------------------------------------------------- */

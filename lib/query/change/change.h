@@ -73,11 +73,6 @@ bool tsm_statement_deletes_in_policy(const struct tsm_statement *st);
 
 /* TSM_EQUERY: a logged change uses a feature that c->rules lack, so it had no effect. */
 int tsm_change_check_rules(const struct tsm_change *c, struct tsm_err *err);
-/* TSM_EQUERY: the change needs a level above both `level` and the floor, and is not proposed. */
-int tsm_change_check_proposal(const struct tsm_change *c, uint64_t level, struct tsm_err *err);
-/* That for all groups of a map but the one with the id `own`. */
-int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_map *map,
-                            uint64_t own, struct tsm_err *err);
 
 /* Makes a change from such a statement. database and rp are the query's; they may be empty. m is
  * needed for three things: the policies that a statement names must exist, a user may exist

@@ -1,50 +1,46 @@
-/* query/expr/feature.c: finds the newest extension of InfluxQL that a SELECT uses. */
+/* query/expr/feature.c: finds an extension of InfluxQL that a SELECT uses. */
 #include "query/expr/feature.h"
 
 #include <stdio.h>
 
 #include "influxql/extension.h"
 #include "influxql/sql_form.h"
-#include "meta/level.h"
 #include "query/expr/function_table.h"
 #include "base/banned.h"
 
-static void note(struct tsm_feature *f, int level, const char *name, const char *suffix)
+static void note(struct tsm_feature *f, const char *name, const char *suffix)
 {
-    if (!name || level <= f->level)
-        return;
-    f->level = level;
-    snprintf(f->name, sizeof f->name, "%s%s", name, suffix);
+    if (name && !*f->name)
+        snprintf(f->name, sizeof f->name, "%s%s", name, suffix);
 }
 
-static void need(struct tsm_feature *f, int level, const char *name, const char *suffix)
+static void need(struct tsm_feature *f, const char *name, const char *suffix)
 {
-    f->computes |= level != 0;
-    note(f, level, name, suffix);
+    f->computes = true;
+    note(f, name, suffix);
 }
 
 static bool check_node(void *f, const struct tsm_expr *e)
 {
     enum tsm_function fn = e->kind == TSM_EXPR_CALL ? tsm_function_find(e->u.call.name)
                                                     : TSM_FUNCTIONS;
-    if (fn != TSM_FUNCTIONS)
-        need(f, tsm_function_row(fn)->level, tsm_function_name(fn),
-             fn == TSM_FN_CASE || fn == TSM_FN_IS_NULL ? "" : "()");
+    if (fn != TSM_FUNCTIONS && tsm_function_row(fn)->extension)
+        need(f, tsm_function_name(fn), fn == TSM_FN_CASE || fn == TSM_FN_IS_NULL ? "" : "()");
     if (tsm_expr_aggregates_time(e))
-        need(f, TSM_LEVEL_SQL, "an aggregate of the time", "");
+        need(f, "an aggregate of the time", "");
     if (tsm_expr_is_call(e, TSM_CALL_DOWNSAMPLE))
-        note(f, TSM_LEVEL_SWEEPS, TSM_CALL_DOWNSAMPLE, "()");
+        note(f, TSM_CALL_DOWNSAMPLE, "()");
     if (tsm_expr_rounds_to_digits(e))
-        note(f, TSM_LEVEL_FLOOR, "round() with digits", "");
+        note(f, "round() with digits", "");
     if (tsm_date_part_text(e))
-        note(f, TSM_LEVEL_FLOOR, "date_part() compared with text", "");
+        note(f, "date_part() compared with text", "");
     return true;
 }
 
 struct tsm_feature tsm_expr_feature(const struct tsm_expr *e)
 {
     struct tsm_feature f = {0};
-    note(&f, TSM_LEVEL_FLOOR, tsm_expr_extension(e), "");
+    note(&f, tsm_expr_extension(e), "");
     tsm_expr_walk(e, check_node, &f);
     return f;
 }
@@ -52,7 +48,7 @@ struct tsm_feature tsm_expr_feature(const struct tsm_expr *e)
 static bool check_argument(void *f, const struct tsm_expr *e)
 {
     if (e->kind == TSM_EXPR_BINARY || tsm_expr_is_math(e))
-        need(f, TSM_LEVEL_FLOOR, "an expression in an aggregate", "");
+        need(f, "an expression in an aggregate", "");
     return true;
 }
 
@@ -75,18 +71,18 @@ static void check_clauses(struct tsm_feature *f, const struct tsm_select *s)
         const struct tsm_expr *d = tsm_expr_bare(s->dimensions[i]);
         if (d->kind == TSM_EXPR_BINARY || tsm_expr_is_math(d) ||
             tsm_expr_is_call(d, TSM_CALL_ALIAS))
-            need(f, TSM_LEVEL_SQL, "an expression in GROUP BY", "");
+            need(f, "an expression in GROUP BY", "");
     }
     if (tsm_expr_has_time(s->having))
-        need(f, TSM_LEVEL_SQL, "the time in HAVING", "");
+        need(f, "the time in HAVING", "");
     if (s->shift)
-        need(f, TSM_LEVEL_FLOOR, "shift()", "");
+        need(f, "shift()", "");
     for (size_t i = 0; i < s->nfields; i++)
         if (s->fields[i].keeps_names)
-            need(f, TSM_LEVEL_FLOOR, "AS *", "");
+            need(f, "AS *", "");
     for (size_t i = 0; i < s->nsources; i++) {
         if (s->sources[i].using)
-            need(f, TSM_LEVEL_FLOOR, "JOIN with USING", "");
+            need(f, "JOIN with USING", "");
         if (s->sources[i].subquery)
             check_clauses(f, s->sources[i].subquery);
     }
@@ -95,7 +91,7 @@ static void check_clauses(struct tsm_feature *f, const struct tsm_select *s)
 struct tsm_feature tsm_select_feature(const struct tsm_select *s)
 {
     struct tsm_feature f = {0};
-    note(&f, TSM_LEVEL_FLOOR, tsm_select_older_extension(s), "");
+    note(&f, tsm_select_older_extension(s), "");
     tsm_select_walk(s, check_node, &f);
     check_clauses(&f, s);
     return f;

@@ -1,20 +1,19 @@
-/* query/expr/feature.h: which feature version (meta/level.h) a node needs to run a SELECT. */
+/* query/expr/feature.h: whether a SELECT uses more than the language of InfluxDB 1.x. */
 #ifndef TSM_QUERY_FEATURE_H
 #define TSM_QUERY_FEATURE_H
 
 #include "influxql/ast.h"
 
 struct tsm_feature {
-    int level;     /* the feature version that is needed, or 0 for InfluxDB 1.x's own language */
-    char name[64]; /* the form that needs this version, such as "increase()", for messages */
+    char name[64]; /* the first extension, such as "increase()"; empty if there is none */
     /* True if it has a function or a clause that InfluxDB lacks, other than the calendar,
-     * round(x, n), JOIN, HAVING, ORDER BY and fill(carry). Unlike `level`, this decides results. */
+     * round(x, n), JOIN, HAVING, ORDER BY and fill(carry). This decides results. */
     bool computes;
 };
 
-/* Returns the form with the highest feature version in a statement and its subqueries. */
+/* Searches a statement and its subqueries. */
 struct tsm_feature tsm_select_feature(const struct tsm_select *s);
-/* Returns the form with the highest feature version in an expression, which may be NULL. */
+/* Searches an expression, which may be NULL. */
 struct tsm_feature tsm_expr_feature(const struct tsm_expr *e);
 
 #endif

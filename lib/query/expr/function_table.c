@@ -3,7 +3,6 @@
 
 #include "influxql/extension.h"
 #include "influxql/sql_form.h"
-#include "meta/level.h"
 #include "query/expr/functions.h"
 #include "base/banned.h"
 
@@ -77,14 +76,12 @@ const struct tsm_function_row tsm_function_table[TSM_FUNCTIONS] = {
     [TSM_FN_SUM_HLL] = {"sum_hll", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_STRING, ALL,
                         .carry = TSM_CARRY_NEVER},
     [TSM_FN_INCREASE] = {"increase", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, NUMBERS,
-                         .before = true, .meter = true, .level = TSM_LEVEL_FLOOR,
-                         .carry = TSM_CARRY_ZERO},
+                         .before = true, .meter = true, .extension = true, .carry = TSM_CARRY_ZERO},
     [TSM_FN_TIME_WEIGHTED_MEAN] = {"time_weighted_mean", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD,
                                    TSM_RESULT_FLOAT, NUMBERS_BOOLEANS, .before = true,
-                                   .meter = true, .level = TSM_LEVEL_FLOOR,
-                                   .carry = TSM_CARRY_NEVER},
+                                   .meter = true, .extension = true, .carry = TSM_CARRY_NEVER},
     [TSM_FN_CORR] = {"corr", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, .strings = true,
-                     .level = TSM_LEVEL_SQL, .accumulator = TSM_ACC_PRODUCTS, .finish = corr,
+                     .extension = true, .accumulator = TSM_ACC_PRODUCTS, .finish = corr,
                      .carry = TSM_CARRY_NEVER},
     [TSM_FN_COUNT_CASES] = {TSM_CALL_COUNT, TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME,
                             .accumulator = TSM_ACC_SUM, .finish = sum, .zero_if_empty = true,
@@ -155,13 +152,12 @@ const struct tsm_function_row tsm_function_table[TSM_FUNCTIONS] = {
     MATH(CEIL, "ceil"),
     MATH(ROUND, "round"),
     [TSM_FN_LEAST] = {"least", TSM_KIND_MATH, TSM_ARGS_MATH_TWO, TSM_RESULT_SAME, NUMBERS,
-                      .level = TSM_LEVEL_FLOOR},
+                      .extension = true},
     [TSM_FN_GREATEST] = {"greatest", TSM_KIND_MATH, TSM_ARGS_MATH_TWO, TSM_RESULT_SAME, NUMBERS,
-                         .level = TSM_LEVEL_FLOOR},
+                         .extension = true},
 
 #define SQL(fn, text) \
-    [TSM_FN_##        \
-        fn] = {text, TSM_KIND_MATH, TSM_ARGS_SQL, TSM_RESULT_SAME, ALL, .level = TSM_LEVEL_SQL}
+    [TSM_FN_##fn] = {text, TSM_KIND_MATH, TSM_ARGS_SQL, TSM_RESULT_SAME, ALL, .extension = true}
 
     SQL(CASE, TSM_CALL_CASE),
     SQL(COALESCE, "coalesce"),

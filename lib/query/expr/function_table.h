@@ -162,7 +162,7 @@ struct tsm_function_row {
     bool unsigneds, booleans, strings;
     bool needs_hold; /* the hold period must not be 0 */
     bool before;     /* also reads the interval before the first one of the answer */
-    int level; /* the feature version that a continuous query needs; 0 for influxd's functions */
+    bool extension;  /* influxd lacks it */
 
     /* With an accumulator, partial results are merged between series, threads and machines. */
     enum tsm_accumulator accumulator;

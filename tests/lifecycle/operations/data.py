@@ -252,7 +252,6 @@ def delete_rows(w, rng):
         )
     )
     source = rng.choice(("", f'FROM "{name}"'))
-    w.site.wait_for_level(7)
     w.site.query(f"DELETE {source} WHERE {condition}", key.db)
     rows = {
         k._replace(field=None)
@@ -268,7 +267,6 @@ def correct_during_delete(w, rng):
     """Placeholders are deleted by their value, while a client replaces some of them."""
     key = some_key(w, rng)
     rows = [(f"readings,host={'ab'[i % 2]}", key.time + i) for i in range(4000)]
-    w.site.wait_for_level(7)
     store(w, key.db, key.rp, "".join(f"{series} v=-999 {at}\n" for series, at in rows))
     with ThreadPoolExecutor() as pool:
         delete = pool.submit(w.site.query, "DELETE FROM readings WHERE v = -999", key.db)

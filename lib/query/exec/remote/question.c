@@ -8,7 +8,6 @@
 #include "base/alloc.h"
 #include "base/pack.h"
 #include "base/time.h"
-#include "influxql/extension.h"
 #include "influxql/parser.h"
 #include "query/exec/formulas.h"
 #include "query/exec/window.h"
@@ -17,11 +16,10 @@
 #include "base/banned.h"
 
 enum { VERSION = 3 };
-enum { ASK_FORMULAS = TSM_ASK_STATES + 1 }; /* states for an outer SELECT */
-/* Precedes some expressions, and is skipped. */
-enum { NEWER_EXPRESSION = TSM_EXPR_DATE_PART + 3 };
-/* 0.7.0 refuses these two: the kind of a call of sql_form.h, and the question for keys. */
-enum { SQL_CALL = NEWER_EXPRESSION + 1, ASK_BY_ROW = ASK_FORMULAS + 1 };
+/* States for an outer SELECT; and the same from all rows, with keys. */
+enum { ASK_FORMULAS = TSM_ASK_STATES + 1, ASK_BY_ROW };
+/* Only 0.8.0 sends these kinds: two for calls, and a prefix without a meaning. */
+enum { ROUND_CALL = TSM_EXPR_DATE_PART + 2, PREFIX, SQL_CALL };
 static_assert(TSM_TOK_ADD == 16 && TSM_TOK_GTE == 33, "released programs use these numbers");
 
 struct owned_regex {
@@ -224,15 +222,11 @@ static void parts(struct packer *p, struct tsm_expr *e)
 /* Returns e, or a new tree. NULL stays NULL. */
 static struct tsm_expr *expression(struct packer *p, struct tsm_expr *e)
 {
-    const unsigned newer_call = TSM_EXPR_DATE_PART + 2;
-    uint64_t kind = !e ? 0 : tsm_expr_rounds_to_digits(e) ? newer_call : e->kind + 1u;
-    kind = e && tsm_expr_has_sql_arguments(e) ? SQL_CALL : kind;
-    if (p->out && e && (tsm_expr_is_call(e, "least") || tsm_expr_is_call(e, "greatest")))
-        tsm_pack_number(p->out, NEWER_EXPRESSION);
+    uint64_t kind = e ? e->kind + 1u : 0;
     do
         kind = number(p, kind, SQL_CALL);
-    while (kind == NEWER_EXPRESSION);
-    kind = kind == newer_call || kind == SQL_CALL ? TSM_EXPR_CALL + 1 : kind;
+    while (kind == PREFIX);
+    kind = kind == ROUND_CALL || kind == SQL_CALL ? TSM_EXPR_CALL + 1 : kind;
     if (kind == 0 || p->bad || p->depth > TSM_PARSE_HEIGHT) {
         p->bad = p->bad || kind != 0;
         return NULL;
@@ -433,21 +427,6 @@ static void meter(struct packer *p, struct tsm_run *r)
              (m->when && !is_complete(m->when));
 }
 
-static bool find_boolean(void *found, const struct tsm_expr *e)
-{
-    *(bool *)found |= e->kind == TSM_EXPR_BOOLEAN ||
-                      (e->kind == TSM_EXPR_BINARY && e->u.binary.op >= TSM_TOK_AND) ||
-                      (e->kind == TSM_EXPR_VAR && e->u.var.type == TSM_DATA_BOOLEAN);
-    return true;
-}
-
-static bool counts_booleans(const struct tsm_expr *formula)
-{
-    bool found = false;
-    tsm_expr_walk(formula, find_boolean, &found);
-    return found && tsm_expr_bare(formula)->kind != TSM_EXPR_VAR;
-}
-
 static void formulas(struct packer *p, struct tsm_run *r)
 {
     const struct tsm_shape *s = r->shape;
@@ -460,8 +439,6 @@ static void formulas(struct packer *p, struct tsm_run *r)
     for (size_t i = 0; i < f->n && !p->bad; i++) {
         struct tsm_formula *x = &f->items[i];
         x->name = text(p, x->name);
-        if (p->out && counts_booleans(x->expr))
-            tsm_pack_number(p->out, NEWER_EXPRESSION);
         x->expr = expression(p, x->expr);
         uint64_t type = number(p, x->type + (x->signs ? TSM_TYPES : 0), 2 * TSM_TYPES - 1);
         x->type = (enum tsm_type)(type % TSM_TYPES);
@@ -509,11 +486,8 @@ static void date_parts(struct packer *p, struct tsm_compiled *c)
     }
 }
 
-bool tsm_question_has_shortcuts(const struct tsm_run *r)
+static bool has_shortcuts(const struct tsm_run *r)
 {
-    for (size_t i = 0; r->whole && i < r->shape->ncalls; i++)
-        if (r->shape->calls[i].fn == TSM_FN_PERCENTILE && r->shape->calls[i].percentile < 50)
-            return true; /* 0.7.0 picks no value where the rank is below 1 */
     return r->slimit || r->top.needed;
 }
 
@@ -524,8 +498,7 @@ static bool looks_back(const struct tsm_run *r)
         if (c->has_from || (c->lasts && r->shape->naux))
             return true;
     }
-    return tsm_question_has_shortcuts(r) || r->c->meter ||
-           (r->shape->ncalls && tsm_windows_are_local(r->c));
+    return has_shortcuts(r) || r->c->meter || (r->shape->ncalls && tsm_windows_are_local(r->c));
 }
 
 static void looking_back(struct packer *p, struct tsm_run *r)
@@ -566,24 +539,10 @@ static void extensions(struct packer *p, struct tsm_run *r)
              (m->length && c->interval != m->length * TSM_MONTH);
     if (p->out ? looks_back(r) : p->in.p != p->in.end)
         looking_back(p, r);
-    if (p->out ? tsm_question_has_shortcuts(r) : p->in.p != p->in.end)
+    if (p->out ? has_shortcuts(r) : p->in.p != p->in.end)
         r->slimit = (int64_t)number(p, (uint64_t)r->slimit, INT64_MAX);
     if (p->out ? r->top.needed != 0 : p->in.p != p->in.end)
         top_rows(p, r);
-}
-
-/* 0.7.0 tells only how many intervals a transform looks back, unless there is an extension. */
-static void find_starts(struct tsm_run *r)
-{
-    for (size_t i = 0; i < r->shape->ncalls && !r->c->descending; i++) {
-        struct tsm_call *c = &r->shape->calls[i];
-        if (c->has_from || !c->before || c->before == TSM_ALL_BEFORE || !c->nsteps)
-            continue;
-        c->has_from = true;
-        c->from = tsm_compiled_reach(r->c, c->before) > TSM_TIME_MIN
-                      ? (int64_t)tsm_compiled_reach(r->c, c->before)
-                      : TSM_TIME_MIN;
-    }
 }
 
 static void whole(struct packer *p, enum tsm_question *kind, struct tsm_run *r)
@@ -604,7 +563,7 @@ static void whole(struct packer *p, enum tsm_question *kind, struct tsm_run *r)
     r->nested = flag(p, r->nested);
     r->whole = flag(p, r->whole);
     flag(p, true);
-    number(p, 0, 0); /* SLIMIT and SOFFSET in each shard, for which 0.7.0 asks */
+    number(p, 0, 0); /* two numbers that are no longer used */
     number(p, 0, 0);
     names(p, &r->series.dims, &r->series.ndims);
     marks(p, &r->series.outer, r->series.ndims);
@@ -667,7 +626,6 @@ int tsm_question_read(struct tsm_str bytes, struct tsm_query_ctx *q, enum tsm_qu
     r->series.outer = all_or(p.a, r->series.outer, r->series.ndims);
     if (p.bad || p.in.p != p.in.end || !calls_fit(r))
         return tsm_err_set(err, TSM_ECORRUPT, TSM_UNREADABLE_QUESTION);
-    find_starts(r);
     return TSM_OK;
 }
 

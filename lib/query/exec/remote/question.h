@@ -27,7 +27,4 @@ int tsm_question_read(struct tsm_str bytes, struct tsm_query_ctx *q, enum tsm_qu
                       struct tsm_run **r, struct tsm_err *err);
 void tsm_question_free(struct tsm_run *r); /* NULL is allowed */
 
-/* Whether r->slimit, r->top or r->whole makes release 0.7.0 refuse it. */
-bool tsm_question_has_shortcuts(const struct tsm_run *r);
-
 #endif

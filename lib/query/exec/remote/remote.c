@@ -11,8 +11,6 @@
 #include "query/exec/window.h"
 
 #include "base/alloc.h"
-#include "meta/level.h"
-#include "query/expr/feature.h"
 #include "base/banned.h"
 
 struct listener {         /* to an answer */
@@ -242,18 +240,8 @@ static int ask(const struct tsm_select_source *s, struct tsm_run *r, enum tsm_qu
     struct tsm_buf question = {0};
     tsm_question_write(&question, kind, r);
     int code = remote->ask(remote->ctx, tsm_buf_view(&question), &k.sink, err);
-    bool unread = code == TSM_ECORRUPT && err->reason == TSM_REASON_BAD_REQUEST;
-    if (unread && kind != TSM_ASK_NAMES && tsm_question_has_shortcuts(r)) {
-        r->slimit = 0;
-        r->top.needed = 0;
-        r->whole = false;
-        code = ask(s, r, kind, next, err);
-    } else if (unread && r->formulas)
+    if (code == TSM_ECORRUPT && err->reason == TSM_REASON_BAD_REQUEST && r->formulas)
         code = tsm_needs_rows(err);
-    else if (unread && tsm_expr_feature(r->shape->condition).level >= TSM_LEVEL_SQL)
-        code = tsm_err_set(err, TSM_EQUERY,
-                           "CASE, COALESCE and IS NULL in WHERE need a release after 0.7.0 on all "
-                           "nodes that have the measurement: upgrade them");
     tsm_buf_release(&question);
     tsm_free(k.columns);
     tsm_free(k.values);
