@@ -20,7 +20,7 @@ backup-bind: 127.0.0.1:8088
 udp-bind: none
 udp-database: udp
 udp-retention-policy: ""
-udp-precision: ns
+udp-precision: ""
 graphite-bind: none
 graphite-protocol: tcp
 graphite-database: graphite

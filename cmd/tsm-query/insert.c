@@ -2,6 +2,7 @@
 #include "tsm-query/insert.h"
 
 #include "base/time.h"
+#include "format/line_unit.h"
 #include "edit/lines.h"
 #include "query/change/directory.h"
 #include "base/banned.h"
@@ -47,11 +48,16 @@ static int write_to_directory(const struct tsm_query_options *opt, const struct 
 
 int tsm_insert_run(struct tsm_asker *a, const struct tsm_insert *in, struct tsm_err *err)
 {
-    const struct tsm_line_options opt = {.unit = in->unit, .now = tsm_now() / in->unit * in->unit};
+    const int64_t unit = in->unit ? in->unit : 1;
+    const struct tsm_line_options opt = {.unit = unit, .now = tsm_now() / unit * unit};
     struct tsm_points points = {0};
     struct tsm_err rejected = {0};
     int rc;
     (void)tsm_line_parse(in->line, &opt, &points, tsm_edit_reject, &rejected); /* no account */
+    if (!in->unit)
+        tsm_points_check_unit(&points, 0,
+                              &(struct tsm_unit_check){.option = "the command precision "}, opt.now,
+                              tsm_edit_reject, &rejected);
     if (rejected.code)
         rc = tsm_err_set(err, TSM_EPARSE, "%s", rejected.msg);
     else if (!points.n)

@@ -7,7 +7,7 @@
 struct tsm_insert {
     struct tsm_str database, rp; /* they must exist; an empty rp is the default policy */
     struct tsm_str line;         /* line protocol */
-    int64_t unit;                /* nanoseconds per unit of the line's timestamp; not 0 */
+    int64_t unit;                /* nanoseconds per unit of the line's timestamp; 0: not named */
 };
 
 /* Writes the point of an INSERT, which is durable after TSM_OK. A rejected point is an error. */

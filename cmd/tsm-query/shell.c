@@ -259,7 +259,7 @@ static void insert(struct session *s, const char *text)
     struct tsm_shell *shell = s->shell;
     struct tsm_insert in = {.database = shell->asker->options.database,
                             .rp = shell->asker->options.rp,
-                            .unit = shell->insert_unit ? shell->insert_unit : 1};
+                            .unit = shell->insert_unit};
     struct tsm_buf first = {0}, second = {0};
     struct tsm_err err = {0};
     struct watch w;

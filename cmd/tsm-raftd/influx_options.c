@@ -308,7 +308,7 @@ static const char *listener_text(struct mapper *m, const struct tsm_influx_table
     if (strcmp(s->key->name, "bind-address") == 0 &&
         (strchr(text, ',') || !tsm_address_parse(text, &address)))
         stop(m, s, "expected an address, as HOST:PORT or :PORT");
-    if (strcmp(s->key->name, "precision") != 0 || tsm_is_word("n ns u ms s m h", text))
+    if (strcmp(s->key->name, "precision") != 0 || !*text || tsm_is_word("n ns u ms s m h", text))
         return text;
     warn(m, s, "it is none of n, u, ms, s, m and h, so it means nanoseconds, as for influxd");
     return "ns";

@@ -58,6 +58,7 @@ static void complete_udp(struct reader *r, struct tsm_inlet_listener *l)
 {
     const char *precision = value_of(r, "precision", r->o->precision);
     l->unit = *precision ? tsm_precision_unit(tsm_str_of(precision)) : 1;
+    l->unit_option = *precision ? NULL : "--udp-precision ";
     if (!l->unit)
         refuse(r, "precision",
                tsm_arena_printf(r->a, "'%s' is not one of: ns u ms s m h", precision));

@@ -172,7 +172,7 @@ static const struct tsm_influx_key udp[] = {
     MAPS("bind-address", TEXT, ":8089", "udp-bind"),
     MAPS("database", TEXT, "udp", "udp-database"),
     MAPS("retention-policy", TEXT, "", "udp-retention-policy"),
-    MAPS("precision", TEXT, "ns", "udp-precision"),
+    MAPS("precision", TEXT, "", "udp-precision"),
     TUNES("batch-size"),
     TUNES("batch-pending"),
     TUNES("batch-timeout"),

@@ -187,7 +187,8 @@ struct tsm_inlet tsm_collector_inlet(const struct tsm_collector *c)
                               .rp = c->listener.rp,
                               .create = c->inlet.create,
                               .create_policy = c->inlet.create_policy,
-                              .unit = c->listener.unit};
+                              .unit = c->listener.unit,
+                              .unit_option = c->listener.unit_option};
 }
 
 int tsm_collector_start(struct tsm_collector *c, struct tsm_err *err)

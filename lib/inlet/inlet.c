@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "format/line_unit.h"
 #include "api/freshness.h"
 #include "proxy/router.h"
 #include "query/change/change.h"
@@ -73,13 +74,18 @@ static void check_keys(struct tsm_inlet *in, struct tsm_points *points)
     tsm_buf_release(&message);
 }
 
+/* unit_option: NULL for lines that have been accepted before. */
 static void parse(struct tsm_inlet *in, const char *text, const struct tsm_inlet_piece *pieces,
-                  size_t n, struct tsm_points *points)
+                  size_t n, const char *unit_option, struct tsm_points *points)
 {
     for (size_t i = 0; i < n; text += pieces[i++].length) {
         struct tsm_line_options opt = {.unit = in->unit,
                                        .now = tsm_time_truncate(pieces[i].time, in->unit)};
+        size_t first = points->n;
         tsm_line_parse(tsm_str(text, pieces[i].length), &opt, points, on_reject, in);
+        if (unit_option)
+            tsm_points_check_unit(points, first, &(struct tsm_unit_check){.option = unit_option},
+                                  pieces[i].time, on_reject, in);
     }
     for (size_t i = 0; i < points->n; i++) /* they count in the whole write */
         points->points[i].line = (uint32_t)i + 1;
@@ -175,7 +181,7 @@ static void divide(struct tsm_inlet *in, const struct tsm_meta *m, struct tsm_in
 {
     struct tsm_points points = {0};
     struct tsm_routing r = {0};
-    parse(in, tsm_buf_cstr(&p->text), p->lines, p->n, &points);
+    parse(in, tsm_buf_cstr(&p->text), p->lines, p->n, NULL, &points);
     route(in, m, &points, &r);
     p->nothers = 0;
     for (size_t i = 0; i < points.n; i++) {
@@ -303,7 +309,7 @@ static void begin_try(struct tsm_inlet *in, struct tsm_inlet_part *p)
         struct tsm_points points = {0};
         struct tsm_buf own = {0};
         tsm_buf_str(&own, tsm_buf_view(&p->text));
-        parse(in, tsm_buf_cstr(&own), p->lines, p->n, &points);
+        parse(in, tsm_buf_cstr(&own), p->lines, p->n, NULL, &points);
         atomic_store(&p->pending, true);
         in->service->write(in->service->ctx, &to, &points, &own, written, p);
     }
@@ -386,7 +392,7 @@ void tsm_inlet_add(struct tsm_inlet *in, struct tsm_str text, const struct tsm_i
     uint64_t lost = 0;
     while (must_wait(in))
         tsm_sleep(tsm_inlet_work(in, TSM_MSEC), NULL);
-    parse(in, text.p, pieces, n, &points);
+    parse(in, text.p, pieces, n, in->unit_option, &points);
     check_keys(in, &points);
     const struct tsm_meta *m = follow_map(in);
     route(in, m, &points, &r);

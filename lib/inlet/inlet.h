@@ -25,6 +25,7 @@ struct tsm_inlet {
     const char *create;        /* the statement that makes the database when it is missing */
     const char *create_policy; /* the same for the policy; NULL: it must exist */
     int64_t unit;              /* of the times, in nanoseconds */
+    const char *unit_option;   /* that would name the unit; NULL: it is named */
     int64_t patience;          /* how long a passing failure is tried again; 0: not at all */
     const atomic_bool *stop;   /* ends these tries; may be NULL */
     uint64_t sender;           /* not 0: a write that is repeated has its effect once */

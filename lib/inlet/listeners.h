@@ -10,11 +10,12 @@
 
 struct tsm_inlet_listener {
     enum tsm_inlet_kind kind;
-    const char *bind;     /* HOST:PORT or :PORT */
-    const char *database; /* the destination, created when the first points arrive */
-    const char *rp;       /* empty for the default policy */
-    int64_t unit;         /* nanoseconds per unit of a timestamp; 1 if the kind has a decoder */
-    bool tcp;             /* otherwise UDP */
+    const char *bind;        /* HOST:PORT or :PORT */
+    const char *database;    /* the destination, created when the first points arrive */
+    const char *rp;          /* empty for the default policy */
+    const char *unit_option; /* see struct tsm_inlet */
+    int64_t unit;            /* nanoseconds per unit of a timestamp; 1 if the kind has a decoder */
+    bool tcp;                /* otherwise UDP */
     size_t max_connections;
     const char *tls_certificate, *tls_key; /* PEM files; no TLS without a certificate */
     const struct tsm_graphite *graphite;   /* for that kind, else NULL */

@@ -434,11 +434,21 @@ END
     gave 3 'v=900i v=1000i v=1001i'
 }
 
-@test "line protocol that lands in 1970 gets a hint at the precision" {
+@test "line protocol that would land in 1970 needs its precision" {
     for pair in s: ms:000 us:000000; do
-        run -0 tsm-ingest -n <<<"m v=1 1700000000${pair#*:}"
-        [[ $output == *"are in 1970"*"--precision ${pair%:*}" ]]
+        run -1 tsm-ingest -d early -b db <<<"m v=1 1700000000${pair#*:}"
+        [[ $output == *"is in 1970"*"--precision ${pair%:*}, or --precision ns"* ]]
     done
+    [ -z "$(tsm-inspect export early)" ]
+    now=$(date +%s)
+    printf '%s\n' "m v=1 $now" 'm v=2 5' >mixed.lp
+    run -3 tsm-ingest -d early -b db mixed.lp
+    [[ $output == *"mixed.lp:1: "*'--precision s,'* ]]
+    [ "$(tsm-inspect export early)" = 'm v=2 5' ]
+    run -0 tsm-ingest -q -d early -b db --precision ns mixed.lp
+    tsm-inspect export early | tsm-ingest -q -d again -b db --precision ns
+    [ "$(tsm-inspect export again)" = $'m v=2 5\nm v=1 '"$now" ]
+    seq -f 'm v=1 %.0f00000000' 0 50000 | tsm-ingest -n
     run -0 tsm-ingest -n --precision ms <<<'m v=1 700000001'
     [[ $output == *'--precision s' ]]
     for time in '' 5 1000000000 1700000000000000000; do

@@ -116,8 +116,8 @@ END
     [[ $output == *"no measurement 'air'"*'measurements in the input: stdin' ]]
     [ "$(query --input-format csv 'SELECT sum(co2) FROM stdin' <(cat air.csv))" = 0,1820 ]
     [ "$(query --measurement m --null 410 'SELECT sum(co2) FROM m' air.csv)" = 0,1410 ]
-    run -0 query 'SELECT v FROM m' - <<<'m v=1 1700000000'
-    [[ $output == *'with --input-precision s'* ]]
+    run -1 query 'SELECT v FROM m' - <<<'m v=1 1700000000'
+    [[ $output == *'give --input-precision s'* ]]
     [ "$(query --input-precision s 'SELECT v FROM m' - <<<'m v=1 1700000000')" = 1700000000,1 ]
 }
 

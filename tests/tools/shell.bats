@@ -330,6 +330,13 @@ END_OF_KEYS
     [[ $output == *"expected INSERT [INTO"*"n v=1 5000000"* ]]
 }
 
+@test "INSERT of today's seconds needs their precision" {
+    line="INSERT n v=1 $(date +%s)"
+    run -0 shell -b plant <<<"$line"$'\nprecision s\n'"$line"$'\nexit'
+    [[ $output == *'give the command precision s,'* ]]
+    [ "$(tsm-query -d data -b plant -f line 'SELECT v FROM n')" = "${line#* }000000000" ]
+}
+
 @test "INSERT is refused in a shell on files" {
     echo 'm v=1 1' >points.lp
     run -0 shell points.lp <<<$'INSERT INTO plant.autogen m v=2 2\nexit'

@@ -47,6 +47,19 @@ check_two() {
     [ "$(lines 'SELECT * FROM e.long.m')" = 'm v=2 2000000000' ]
 }
 
+@test "seconds are rejected unless the precision is named" {
+    start_node 0 --udp-bind "$A,$B" --udp-database d,e --udp-precision ,ns
+    now=$(date +%s)
+    send "$one" "m v=1 $now"$'\nm v=2 2'
+    send "$two" "m v=1 $now"
+    wait_until is points_written "$A" 1
+    wait_until is points_written "$B" 1
+    is points_rejected "$A" 1
+    wait_until grep -q -- '--udp-precision s,' log0
+    [ "$(lines 'SELECT * FROM d.autogen.m')" = 'm v=2 2' ]
+    [ "$(lines 'SELECT * FROM e.autogen.m')" = "m v=1 $now" ]
+}
+
 @test "several listeners by arguments" {
     start_node 0 --udp-bind "$A" --udp-database d --udp-retention-policy '' --udp-precision n \
         --udp-bind "$B" --udp-database e --udp-retention-policy long --udp-precision s

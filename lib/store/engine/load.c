@@ -16,6 +16,7 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "format/import_line.h"
+#include "format/line_unit.h"
 #include "format/string_limit.h"
 #include "store/engine/load_reader.h"
 #include "base/banned.h"
@@ -73,8 +74,9 @@ struct load {
     bool named;                  /* by the file */
     struct tsm_buf header;       /* the comments that name them, once a file has named some */
     bool timed;                  /* the first times of the file were looked at */
-    bool statements;             /* the lines are no points */
-    int64_t saved;               /* when the checkpoint was: monotonic */
+    struct tsm_unit_check units;
+    bool statements; /* the lines are no points */
+    int64_t saved;   /* when the checkpoint was: monotonic */
 };
 
 /* ---- reading and parsing --------------------------------------------------------------------- */
@@ -408,6 +410,8 @@ static int write_points(struct load *l, struct batch *b, size_t from, size_t to,
         part.n = 0;
     if (l->opt->csv_options.encoding && !b->piece.csv)
         tsm_csv_reject_undecoded(&part, add_reject, b);
+    if (!l->opt->csv_options.times.unit && !b->piece.csv)
+        tsm_points_check_unit(&part, 0, &l->units, b->piece.now, add_reject, b);
     if (l->opt->limit_strings)
         tsm_points_limit_strings(&part, add_reject, b);
     if (part.n && !l->database.len)
@@ -444,38 +448,38 @@ static int write_parts(struct load *l, struct batch *b, struct tsm_err *err)
     return rc;
 }
 
-/* The precision that moves a time from 1970 to between 1980 and 2100, or NULL. Whole seconds may
- * well be meant as they are, so they have to land between 2010 and now. */
-static const char *likely_precision(int64_t time, int64_t unit, int64_t now)
+/* A file has older points than a request. So one that begins with dates from 1980 to 2100 in
+ * another unit is refused before any is stored; a unit that was given gets only a hint. Whole
+ * seconds may well be meant as they are, so they have to land between 2010 and now. An export has
+ * nanoseconds, and times that count from 0 are no dates. */
+static int check_precision(struct load *l, const struct batch *b, struct tsm_err *err)
 {
-    static const char *const names[] = {"us", "ms", "s"};
-    const bool round = time % TSM_SEC == 0;
-    const int64_t year = 365 * TSM_DAY, number = time / unit;
-    const int64_t from = (round ? 40 : 10) * year, to = round ? now + TSM_DAY : 130 * year;
-    for (size_t i = 0; i < sizeof names / sizeof *names && time < year; i++) {
-        int64_t other = tsm_precision_unit(tsm_str_of(names[i]));
-        if (number >= from / other && number <= to / other)
-            return names[i];
-    }
-    return NULL;
-}
-
-/* By the last point of the first piece of line protocol. An export always has nanoseconds, and
- * times that count from 0 are no dates. */
-static void hint_at_precision(struct load *l, const struct batch *b)
-{
-    if (l->timed || b->piece.csv || !b->points.n || !l->opt->csv_news)
-        return;
-    const struct tsm_point *p = &b->points.points[b->points.n - 1];
-    const char *name = likely_precision(p->time, l->opt->unit, b->piece.now);
+    constexpr int64_t year = 365 * TSM_DAY;
+    const bool given = l->opt->csv_options.times.unit;
+    if (l->timed || b->piece.csv || !b->points.n)
+        return TSM_OK;
     l->timed = true;
-    if (!name || b->nmarks || l->named || b->points.points[0].time < p->time / 100)
-        return;
-    char *text = tsm_asprintf(
-        "%s: times as %lld are in 1970; if they mean others, say so with --precision %s",
-        l->file->name, (long long)(p->time / l->opt->unit), name);
-    l->opt->csv_news(l->opt->ctx, TSM_CSV_HINT, text);
-    tsm_free(text);
+    const struct tsm_point *first = b->points.points, *p = first + b->points.n - 1;
+    const bool round = tsm_time_is_round(p->time, TSM_SEC);
+    const int64_t number = p->time / l->opt->unit;
+    const char *unit = tsm_unit_between(number, (round ? 40 : 10) * year,
+                                        round ? b->piece.now : 130 * year);
+    if (!unit || p->time >= year || first->time < p->time / 100 || b->nmarks || l->named ||
+        (given && l->opt->unit == 1))
+        return TSM_OK;
+    struct tsm_buf text = {};
+    tsm_buf_printf(&text, "%s: ", l->file->name);
+    if (given)
+        tsm_buf_printf(&text,
+                       "times as %lld are in 1970; if they mean others, say so with --precision %s",
+                       (long long)number, unit);
+    else
+        tsm_unit_advice(&text, number, unit, l->units.option);
+    if (given && l->opt->csv_news)
+        l->opt->csv_news(l->opt->ctx, TSM_CSV_HINT, tsm_buf_cstr(&text));
+    int rc = given ? TSM_OK : tsm_err_set(err, TSM_EPARSE, "%s", tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+    return rc;
 }
 
 /* Writes the piece, and reports its rejected lines. Of CSV it takes what has one header. */
@@ -495,10 +499,11 @@ static int write_and_report(struct load *l, struct batch *b, struct tsm_err *err
 
 static int write_batch(struct load *l, struct batch *b, struct tsm_err *err)
 {
-    int rc;
     if (b->piece.first && b->piece.file)
         begin_file(l, b->piece.file);
-    hint_at_precision(l, b);
+    int rc = check_precision(l, b, err);
+    if (rc != TSM_OK)
+        return rc;
     do
         rc = write_and_report(l, b, err);
     while (rc == TSM_OK && b->piece.csv && b->csv.text.n);
@@ -573,7 +578,8 @@ int tsm_load_run(const struct tsm_fs *fs, const struct tsm_load_target *target,
                  struct tsm_err *err)
 {
     *result = (struct tsm_load_result){0};
-    struct load l = {.opt = opt, .target = target, .result = result};
+    struct load l = {
+        .opt = opt, .target = target, .result = result, .units.option = "--precision "};
     tsm_buf_str(&l.database, opt->database);
     tsm_buf_str(&l.rp, opt->rp);
     unsigned jobs = opt->jobs ? opt->jobs : 1;
