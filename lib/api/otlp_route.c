@@ -4,15 +4,44 @@
 #include "base/protobuf.h"
 #include "base/utf8.h"
 #include "api/bucket.h"
+#include "api/gate.h"
 #include "api/otlp.h"
+#include "api/otlp_json.h"
 #include "api/routes.h"
 #include "api/spares.h"
 #include "api/write.h"
+#include "result/cell_text.h"
 #include "base/banned.h"
 
 enum { RESPONSE_PARTIAL = 1, PARTIAL_REJECTED = 1, PARTIAL_MESSAGE = 2 }; /* field numbers */
 
-#define PROTOBUF "application/x-protobuf"
+static bool is_json(struct tsm_request *r)
+{
+    return tsm_str_eq(tsm_media_type(r->content_type, &r->arena), TSM_STR("application/json"));
+}
+
+static void put_json(struct tsm_buf *out, uint64_t rejected, struct tsm_str causes)
+{
+    if (!rejected && !causes.n) {
+        tsm_buf_puts(out, "{}\n");
+        return;
+    }
+    tsm_buf_printf(
+        out,
+        "{\"partialSuccess\":{\"rejectedDataPoints\":\"%" PRIu64 "\",\"errorMessage\":", rejected);
+    tsm_json_string(out, causes);
+    tsm_buf_puts(out, "}}\n");
+}
+
+static void put_protobuf(struct tsm_buf *out, uint64_t rejected, struct tsm_str causes)
+{
+    if (rejected)
+        tsm_pb_put_varint(out, PARTIAL_REJECTED, rejected);
+    if (causes.n)
+        tsm_pb_put_bytes(out, PARTIAL_MESSAGE, causes);
+    if (out->len)
+        tsm_pb_wrap(out, RESPONSE_PARTIAL, 0);
+}
 
 /* A partial write is a success that tells what is missing. */
 static bool answer(struct tsm_request *r, const struct tsm_write_result *result, uint64_t stored)
@@ -24,13 +53,9 @@ static bool answer(struct tsm_request *r, const struct tsm_write_result *result,
     const char *causes = tsm_write_report(r, result, stored);
     tsm_utf8_clean(&text, tsm_str_of(causes ? causes : ""));
     tsm_request_status(r, TSM_HTTP_OK);
-    r->type = PROTOBUF;
-    if (stored < call->points)
-        tsm_pb_put_varint(&r->text, PARTIAL_REJECTED, call->points - stored);
-    if (text.len)
-        tsm_pb_put_bytes(&r->text, PARTIAL_MESSAGE, tsm_buf_view(&text));
-    if (r->text.len)
-        tsm_pb_wrap(&r->text, RESPONSE_PARTIAL, 0);
+    bool json = is_json(r);
+    r->type = json ? "application/json" : "application/x-protobuf";
+    (json ? put_json : put_protobuf)(&r->text, call->points - stored, tsm_buf_view(&text));
     tsm_buf_release(&text);
     return true;
 }
@@ -52,21 +77,6 @@ static void withhold(struct tsm_request *r, const struct tsm_otlp_dropped *d)
     TSM_API_COUNT(call->api, otlp_exemplars, d->exemplars);
 }
 
-static bool is_supported(struct tsm_request *r)
-{
-    struct tsm_str encoding = r->content_encoding;
-    if (!tsm_str_eq(tsm_media_type(r->content_type, &r->arena), TSM_STR(PROTOBUF)))
-        tsm_request_error(r, TSM_HTTP_UNSUPPORTED_MEDIA_TYPE,
-                          "metrics need Content-Type " PROTOBUF ": set OTEL_EXPORTER_OTLP_PROTOCOL="
-                          "http/protobuf, or in JavaScript use "
-                          "@opentelemetry/exporter-metrics-otlp-proto");
-    else if (encoding.n && !tsm_str_eq(encoding, TSM_STR("gzip")) &&
-             !tsm_str_eq(encoding, TSM_STR("identity")))
-        tsm_request_error(r, TSM_HTTP_UNSUPPORTED_MEDIA_TYPE,
-                          "unsupported Content-Encoding: set OTEL_EXPORTER_OTLP_COMPRESSION=gzip");
-    return !r->status;
-}
-
 static bool read_points(struct tsm_request *r, struct tsm_points *points)
 {
     struct tsm_otlp_dropped dropped;
@@ -74,7 +84,12 @@ static bool read_points(struct tsm_request *r, struct tsm_points *points)
     TSM_API_COUNT(tsm_call(r)->api, write_bytes, r->body.len);
     if (r->body.len >= TSM_SPARES_BODY)
         tsm_spares_take_points(tsm_call(r)->api->spares, points);
-    int rc = tsm_otlp_metrics(tsm_buf_view(&r->body), points, &dropped, &err);
+    struct tsm_buf converted = {};
+    bool json = is_json(r);
+    int rc = json ? tsm_otlp_from_json(tsm_buf_view(&r->body), &converted, &err) : TSM_OK;
+    if (rc == TSM_OK)
+        rc = tsm_otlp_metrics(tsm_buf_view(json ? &converted : &r->body), points, &dropped, &err);
+    tsm_buf_release(&converted);
     tsm_call(r)->answer = answer;
     if (rc == TSM_OK)
         withhold(r, &dropped);
@@ -96,11 +111,11 @@ void tsm_api_otlp_metrics(struct tsm_request *r)
         return;
     tsm_write_begin(r);
     TSM_API_COUNT(tsm_call(r)->api, otlp_writes, 1);
-    if (!to.database.n && is_supported(r))
+    if (!to.database.n)
         tsm_request_error(r, TSM_HTTP_BAD_REQUEST,
                           "database is required: set OTEL_EXPORTER_OTLP_METRICS_HEADERS="
                           "X-Tsm-Database=NAME, or give the parameter db");
-    if (!r->status && tsm_write_allowed(r, to.database) && is_supported(r) &&
+    if (!r->status && tsm_write_allowed(r, to.database) && tsm_gate_passes(r, TSM_GATE_OTLP) &&
         read_points(r, &points)) {
         tsm_write_points(r, to.database, to.rp, &points);
         return;

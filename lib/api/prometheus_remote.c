@@ -3,10 +3,10 @@
  * (prometheus.h) as writes and as queries.
  */
 #include <inttypes.h>
-#include <strings.h>
 
 #include "base/time.h"
 #include "api/call.h"
+#include "api/gate.h"
 #include "api/prometheus.h"
 #include "api/routed.h"
 #include "api/routes.h"
@@ -18,9 +18,6 @@
 
 #include "base/banned.h"
 
-enum { UNPACKED_MAX = 256 << 20 }; /* bytes, when max_body is 0 */
-enum { USUAL_RATIO = 8 };          /* of snappy for labels */
-
 /* Answers a request that failed. TSM_EBUSY: the client may try again. */
 static void refuse(struct tsm_request *r, int rc, const struct tsm_err *err)
 {
@@ -30,47 +27,7 @@ static void refuse(struct tsm_request *r, int rc, const struct tsm_err *err)
         tsm_request_error(r, TSM_HTTP_BAD_REQUEST, "%s", err->msg);
 }
 
-static void unsupported(struct tsm_request *r)
-{
-    tsm_request_error(r, TSM_HTTP_UNSUPPORTED_MEDIA_TYPE,
-                      "unsupported content: remote write needs Content-Encoding snappy, and "
-                      "Content-Type application/x-protobuf with proto=prometheus.WriteRequest or "
-                      "proto=io.prometheus.write.v2.Request");
-}
-
-/* Unpacks the body in its place. False: an answer has been set. foreign: the headers have not said
- * that it is Prometheus'. */
-static bool unpack(struct tsm_request *r, bool foreign)
-{
-    uint64_t most = r->opt->max_body ? r->opt->max_body : UNPACKED_MAX;
-    struct tsm_buf out = {0};
-    struct tsm_err err;
-    if (r->body.len >= TSM_SPARES_BODY / USUAL_RATIO)
-        tsm_spares_take_body(tsm_call(r)->api->spares, &out);
-    int rc = tsm_prometheus_unpack(r->body.data, r->body.len, (size_t)most, &out, &err);
-    tsm_spares_keep_body(tsm_call(r)->api->spares, &r->body);
-    tsm_buf_release(&r->body);
-    r->body = out;
-    if (rc == TSM_ELIMIT)
-        tsm_request_error(r, TSM_HTTP_CONTENT_TOO_LARGE, "Request Entity Too Large");
-    else if (rc == TSM_EPARSE && foreign)
-        unsupported(r);
-    else if (rc != TSM_OK)
-        refuse(r, rc, &err);
-    return rc == TSM_OK;
-}
-
 /* ---- write ----------------------------------------------------------------------------------- */
-
-static bool begins(struct tsm_str s, const char *word)
-{
-    return s.n >= strlen(word) && strncasecmp(s.p, word, strlen(word)) == 0;
-}
-
-static bool is_encoding(const struct tsm_request *r, const char *name)
-{
-    return r->content_encoding.n == strlen(name) && begins(r->content_encoding, name);
-}
 
 static void add_count(struct tsm_request *r, const char *header, uint64_t n)
 {
@@ -107,22 +64,13 @@ static void withhold(struct tsm_request *r, const struct tsm_prometheus_dropped 
     TSM_API_COUNT(call->api, prometheus_exemplars, d->exemplars);
 }
 
-/* influxd looks at no header. So a body of 1.0 is taken under any media type, as curl's default. */
 static bool read_points(struct tsm_request *r, struct tsm_points *points)
 {
     enum tsm_prometheus_version version = tsm_prometheus_version_of(r->content_type);
-    bool snappy = is_encoding(r, "") || is_encoding(r, "snappy");
-    bool foreign = !snappy ||
-                   (r->content_type.n && !begins(r->content_type, "application/x-protobuf"));
     struct tsm_prometheus_dropped dropped;
     struct tsm_err err;
     TSM_API_COUNT(tsm_call(r)->api, write_bytes, r->body.len);
-    if (version == TSM_PROMETHEUS_UNKNOWN || (version == TSM_PROMETHEUS_2 && foreign) ||
-        !(snappy || is_encoding(r, "gzip") || is_encoding(r, "identity"))) {
-        unsupported(r);
-        return false;
-    }
-    if (!unpack(r, foreign))
+    if (!tsm_gate_passes(r, TSM_GATE_REMOTE_WRITE))
         return false;
     if (r->body.len >= TSM_SPARES_BODY)
         tsm_spares_take_points(tsm_call(r)->api->spares, points);
@@ -130,10 +78,6 @@ static bool read_points(struct tsm_request *r, struct tsm_points *points)
     tsm_call(r)->answer = tell_written;
     if (rc == TSM_OK)
         withhold(r, &dropped);
-    else if (rc == TSM_EUSAGE)
-        tsm_request_error(r, TSM_HTTP_UNSUPPORTED_MEDIA_TYPE, "%s", err.msg);
-    else if (rc == TSM_EPARSE && foreign)
-        unsupported(r);
     else
         tsm_write_undecoded(r, rc, &err);
     return rc == TSM_OK;
@@ -238,8 +182,9 @@ static void read_and_answer(struct tsm_request *r)
     if (tsm_call(r)->api->service->relay)
         tsm_buf_str(&packed, tsm_buf_view(&r->body));
     tsm_request_watch(r);
-    int rc = unpack(r, false) ? tsm_prometheus_read(r->body.data, r->body.len, &text, &err)
-                              : TSM_OK;
+    int rc = tsm_gate_passes(r, TSM_GATE_REMOTE_READ)
+                 ? tsm_prometheus_read(r->body.data, r->body.len, &text, &err)
+                 : TSM_OK;
     if (rc == TSM_OK && !r->status)
         rc = tsm_parse_query(tsm_buf_view(&text), &ast, &err);
     tsm_call(r)->only_points = true;

@@ -16,9 +16,11 @@
 #include "base/time.h"
 #include "base/utf8.h"
 #include "format/line_fit.h"
+#include "format/line_unit.h"
 #include "format/string_limit.h"
 #include "api/bucket.h"
 #include "api/freshness.h"
+#include "api/gate.h"
 #include "api/key_cache.h"
 #include "api/loss_log.h"
 #include "api/point_maker.h"
@@ -48,6 +50,7 @@ struct reject {
 struct write {
     struct tsm_request *r;
     int64_t unit; /* of timestamps; 0: each has the one that its size suggests */
+    bool unsaid;  /* nanoseconds are only the default */
     bool third;   /* errors have the form of InfluxDB 3, */
     bool whole;   /* and an invalid line keeps the others from being stored */
     struct tsm_points points;
@@ -221,6 +224,8 @@ void tsm_write_undecoded(struct tsm_request *r, int rc, const struct tsm_err *er
 {
     if (rc == TSM_EBUSY)
         tsm_request_lacks_memory(r, err->msg);
+    else if (rc == TSM_EUSAGE)
+        tsm_request_error(r, TSM_HTTP_UNSUPPORTED_MEDIA_TYPE, "%s", err->msg);
     else
         tsm_request_error(r, rc == TSM_ELIMIT ? TSM_HTTP_CONTENT_TOO_LARGE : TSM_HTTP_BAD_REQUEST,
                           "%s", err->msg);
@@ -367,6 +372,9 @@ static bool parse(struct write *w)
     }
     call->parsed = true;
     check_keys(w);
+    if (w->unsaid)
+        tsm_points_check_unit(&w->points, 0, &(struct tsm_unit_check){.option = "precision="},
+                              r->wall, on_reject, w);
     if (w->nrejects)
         join_rejects(w);
     if (!w->unit)
@@ -646,7 +654,8 @@ void tsm_write_points(struct tsm_request *r, struct tsm_str database, struct tsm
 static void run(struct write w, struct tsm_str database, struct tsm_str rp)
 {
     struct tsm_request *r = w.r;
-    bool go_on = !r->status && tsm_write_allowed(r, database) && parse(&w);
+    bool go_on = !r->status && tsm_write_allowed(r, database) &&
+                 tsm_gate_passes(r, TSM_GATE_LINES) && parse(&w);
     tsm_free(w.rejects);
     tsm_buf_release(&w.texts);
     if (go_on) {
@@ -679,8 +688,8 @@ void tsm_api_write(struct tsm_request *r)
                           tsm_buf_cstr(&name));
         tsm_buf_release(&name);
     }
-    run((struct write){.r = r, .unit = unit}, tsm_parameter(&r->url, TSM_STR("db")),
-        tsm_parameter(&r->url, TSM_STR("rp")));
+    run((struct write){.r = r, .unit = unit, .unsaid = !precision.n},
+        tsm_parameter(&r->url, TSM_STR("db")), tsm_parameter(&r->url, TSM_STR("rp")));
 }
 
 void tsm_api_write_v2(struct tsm_request *r)
@@ -711,7 +720,7 @@ void tsm_api_write_v2(struct tsm_request *r)
             tsm_buf_cstr(&name));
     }
     tsm_buf_release(&name);
-    run((struct write){.r = r, .unit = unit}, database, rp);
+    run((struct write){.r = r, .unit = unit, .unsaid = !precision.n}, database, rp);
 }
 
 /* False: there is no such precision. */

@@ -4,6 +4,7 @@
  *   tsm_write_waits()     true: nothing more is to be done now
  *   tsm_write_begin()
  *   tsm_write_allowed()   false: an answer has been set
+ *   tsm_gate_passes()     likewise (gate.h)
  *   tsm_write_points()    with points; or tsm_write_finish() without, when an answer has been set
  */
 #ifndef TSM_NET_API_WRITE_H
@@ -44,7 +45,7 @@ void tsm_write_losses(struct tsm_request *r, const struct tsm_maker_faults *faul
  * nothing. Logs them if points are among that. */
 const char *tsm_write_report(struct tsm_request *r, const struct tsm_write_result *result,
                              uint64_t stored);
-/* Answers after a decoder has failed. */
+/* Answers after a decoder has failed. TSM_EUSAGE: the message is of another kind. */
 void tsm_write_undecoded(struct tsm_request *r, int rc, const struct tsm_err *err);
 
 #endif

@@ -188,7 +188,7 @@ static const char *read_headers(struct tsm_http_parser *p, struct tsm_request *r
         if (is_length && length.p)
             return "two values of Content-Length";
         if (is_word(f.name, "Transfer-Encoding") && (codings++ || !is_word(f.value, "chunked")))
-            return "unsupported transfer encoding";
+            return "unsupported transfer encoding: only chunked works";
         if (is_word(f.name, "Host") && hosts++)
             return "too many Host headers";
         if (!feed_line(p, line))

@@ -88,11 +88,15 @@ void tsm_request_unref(struct tsm_request *r)
 
 /* ---- the head -------------------------------------------------------------------------------- */
 
+static bool is_named(const struct tsm_head_field *f, const char *name)
+{
+    return f->name.n == strlen(name) && strncasecmp(f->name.p, name, f->name.n) == 0;
+}
+
 struct tsm_str tsm_request_field(const struct tsm_request *r, const char *name)
 {
-    size_t n = strlen(name);
     for (size_t i = 0; i < r->nfields; i++)
-        if (r->fields[i].name.n == n && strncasecmp(r->fields[i].name.p, name, n) == 0)
+        if (is_named(&r->fields[i], name))
             return r->fields[i].value;
     return tsm_str(NULL, 0);
 }
@@ -185,6 +189,29 @@ static bool asks_for_html(const struct tsm_request *r)
     return accept.n && memmem(accept.p, accept.n, "text/html", 9);
 }
 
+/* Joins the codings of all Content-Encoding headers, in lower case and with gzip for x-gzip. It
+ * leaves out identity, and repetitions of the only one. */
+static struct tsm_str encoding_of(struct tsm_request *r)
+{
+    struct tsm_buf all = {};
+    for (size_t i = 0; i < r->nfields; i++) {
+        if (!is_named(&r->fields[i], "Content-Encoding"))
+            continue;
+        for (const char *p = r->fields[i].value.p; *p; p += *p == ',') {
+            size_t n = strcspn(p, ",");
+            struct tsm_str part = tsm_media_type(tsm_str(p, n), &r->arena); /* trims it, too */
+            p += n;
+            part = tsm_str_eq(part, TSM_STR("x-gzip")) ? TSM_STR("gzip") : part;
+            if (part.n && !tsm_str_eq(part, TSM_STR("identity")) &&
+                !tsm_str_eq(part, tsm_buf_view(&all)))
+                tsm_buf_printf(&all, "%s%.*s", all.len ? ", " : "", (int)part.n, part.p);
+        }
+    }
+    struct tsm_str joined = tsm_arena_str(&r->arena, tsm_buf_view(&all));
+    tsm_buf_release(&all);
+    return joined;
+}
+
 void tsm_request_begin(struct tsm_request *r, bool well_formed)
 {
     char allowed[TSM_ALLOWED_MAX];
@@ -196,7 +223,7 @@ void tsm_request_begin(struct tsm_request *r, bool well_formed)
     split_uri(r);
     tsm_form_urlencoded(&r->url, r->query, a);
     r->content_type = tsm_arena_str(a, tsm_request_field(r, "Content-Type"));
-    r->content_encoding = tsm_arena_str(a, tsm_request_field(r, "Content-Encoding"));
+    r->content_encoding = encoding_of(r);
     r->accept_encoding = tsm_arena_str(a, tsm_request_field(r, "Accept-Encoding"));
     r->authorization = tsm_arena_str(a, tsm_request_field(r, "Authorization"));
     r->origin = tsm_arena_str(a, tsm_request_field(r, "Origin"));

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "format/opentsdb.h"
+#include "api/gate.h"
 #include "http/request.h"
 #include "base/banned.h"
 
@@ -92,7 +93,7 @@ static void work(struct tsm_request *r)
 
 static void serve_put(struct tsm_request *r)
 {
-    if (tsm_request_may_change(r))
+    if (tsm_request_may_change(r) && tsm_gate_passes(r, TSM_GATE_OPENTSDB))
         tsm_request_hand_over(r, 0, work);
     else
         tsm_request_done(r);

@@ -1,11 +1,12 @@
 /*
- * tests/fuzz/fuzz_otlp.c: any bytes as OpenTelemetry's metrics. The points borrow nothing from the
- * message, have valid keys, and come back from their lines.
+ * tests/fuzz/fuzz_otlp.c: any bytes as OpenTelemetry's metrics, in protobuf or JSON. The points
+ * borrow nothing from the message, have valid keys, and come back from their lines.
  */
 #include <stdlib.h>
 
 #include "base/map.h"
 #include "api/otlp.h"
+#include "api/otlp_json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 
@@ -42,7 +43,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     struct tsm_points points = {0};
     struct tsm_otlp_dropped dropped;
     struct tsm_buf copy = {0};
-    tsm_buf_add(&copy, p, n);
+    if (tsm_otlp_from_json(tsm_str((const char *)p, n), &copy, NULL) != TSM_OK) {
+        tsm_buf_reset(&copy);
+        tsm_buf_add(&copy, p, n);
+    }
     int rc = tsm_otlp_metrics(tsm_buf_view(&copy), &points, &dropped, NULL);
     tsm_buf_release(&copy);
     for (size_t i = 0; rc == TSM_OK && i < points.n; i++)

@@ -51,7 +51,9 @@ async function main() {
     await provider.forceFlush()
     visits.add(2)
   })
-  await measure('json', json.OTLPMetricExporter, {}, (meter) => meter.createGauge('no').record(1))
+  await measure('json', json.OTLPMetricExporter, {}, (meter) => {
+    meter.createHistogram('spread').record(1)
+  })
 
   const second = new InfluxDB({url, token: admin})
   told.ready = (await new ReadyAPI(second).getReady()).status
