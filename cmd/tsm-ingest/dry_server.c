@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "base/time.h"
 #include "cli/asker.h"
+#include "format/number_fit.h"
 #include "store/memory/memtable.h"
 #include "base/banned.h"
 
@@ -226,7 +227,8 @@ static bool has_conflict(struct tsm_dry_server *d, const struct tsm_point *p,
             continue;
         d->key.len = field;
         uint32_t type = type_in_shard(d, measurement, f->name, p->time);
-        if (type && type != 1u << f->type) {
+        struct tsm_field fitted = *f;
+        if (type && !tsm_field_fit(&fitted, (enum tsm_type)__builtin_ctz(type), TSM_FIT_SIGN)) {
             tsm_memtable_type_conflict(cause, f, p->raw_key, (enum tsm_type)__builtin_ctz(type));
             return true;
         }

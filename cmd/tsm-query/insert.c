@@ -58,6 +58,7 @@ int tsm_insert_run(struct tsm_asker *a, const struct tsm_insert *in, struct tsm_
         tsm_points_check_unit(&points, 0,
                               &(struct tsm_unit_check){.option = "the command precision "}, opt.now,
                               tsm_edit_reject, &rejected);
+    points.fit = TSM_FIT_SIGN;
     if (rejected.code)
         rc = tsm_err_set(err, TSM_EPARSE, "%s", rejected.msg);
     else if (!points.n)

@@ -114,7 +114,8 @@ struct tsm_api_call {
     uint64_t withheld;          /* points that the service does not get, */
     const char *withheld_cause; /* and why the first one is; in the arena */
     const char *remark;         /* what a decoder has left out, for answer(); or NULL */
-    uint64_t gaps;              /* Prometheus' samples that are no finite number */
+    uint64_t markers;           /* Prometheus' samples that are no finite number */
+    uint64_t zeros;             /* of the points: those added at OpenTelemetry's start times */
     /* For a protocol with its own answers; or NULL. True, only after a success of the service:
      * it has set one. Else the usual one follows. */
     bool (*answer)(struct tsm_request *r, const struct tsm_write_result *result, uint64_t stored);

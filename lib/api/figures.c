@@ -58,7 +58,7 @@ void tsm_api_metrics(struct tsm_request *r)
         {"tsm_http_prometheus_read_requests_total", "Requests for remote read.",
          load(&c->prometheus_reads)},
         {"tsm_http_prometheus_not_finite_total",
-         "Samples that were NaN or infinite, and not stored.", load(&c->prometheus_not_finite)},
+         "Samples that were stale markers, NaN or infinite.", load(&c->prometheus_not_finite)},
         {"tsm_http_prometheus_exemplars_total", "Exemplars, which are not stored.",
          load(&c->prometheus_exemplars)},
         {"tsm_http_otlp_requests_total", "Requests with OpenTelemetry's metrics.",

@@ -4,6 +4,8 @@
  * Checking a series key costs more than parsing its line, and clients write the same series again
  * and again. A slot that two keys want has the last one. If the hash of an invalid key collides
  * with that of a valid one, the key gets through here, and the service refuses it.
+ *
+ * api/otlp.c keeps hashes of a key together with a time in the same cache.
  */
 #ifndef TSM_NET_API_KEY_CACHE_H
 #define TSM_NET_API_KEY_CACHE_H

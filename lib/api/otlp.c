@@ -7,6 +7,7 @@
 #include <math.h>
 #include <stdckdint.h>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/map.h"
 #include "base/num.h"
@@ -60,6 +61,9 @@ enum { BOUNDS_MOST = 10000, WORD = 8 };
 
 #define START TSM_STR("start_time_unix_nano")
 
+/* What a series counted before an older start belongs to no known interval. */
+constexpr int64_t YOUNG = 10 * TSM_MINUTE;
+
 /* The fields of a data point that are no lists. Those of 8 bytes are kept as they came; p NULL:
  * missing. */
 struct point {
@@ -68,7 +72,15 @@ struct point {
     uint64_t flags, exemplars;
 };
 
+/* A point whose series is to get zeros at this time. */
+struct young {
+    uint32_t point;
+    bool summary;
+    int64_t time;
+};
+
 struct walk {
+    const struct tsm_otlp_options *opt;
     struct tsm_otlp_reading r;
     struct tsm_maker d;
     struct tsm_otlp_dropped *dropped;
@@ -76,10 +88,14 @@ struct walk {
     /* To twice the number of a point, plus 1 for a delta: */
     struct tsm_map firsts; /* from a key, for its first point */
     struct tsm_map others; /* from key and time */
+    struct young *young;
+    size_t nyoung, capyoung;
+    bool from_sdk; /* the resource at hand */
     /* The metric at hand: */
     struct tsm_str name;
     uint32_t kind;
     bool counter, delta;
+    bool accumulates; /* its points count from their start time */
     /* The bounds or quantiles of the data point at hand, and the value for each: */
     struct tsm_buf bounds, values;
     /* The last bounds that were printed. Most points have those of the one before. */
@@ -196,6 +212,11 @@ static const char *find_fault(const struct walk *w, const struct point *p)
         return "more than 10000 buckets or quantiles";
     if (values && values != bounds && values != bounds + 1)
         return "the numbers of buckets and bounds do not match";
+    int64_t total = 0;
+    for (size_t i = 0; i < values && w->kind == HISTOGRAM && total >= 0; i++)
+        total = ckd_add(&total, total, word(item(&w->values, i))) ? -1 : total;
+    if (total < 0 || word(p->count) > INT64_MAX)
+        return "a count is too large";
     for (size_t i = 0; i < bounds; i++) {
         double bound = real(item(&w->bounds, i));
         if (isnan(bound) || (w->kind == HISTOGRAM && i && bound < real(item(&w->bounds, i - 1))))
@@ -242,26 +263,37 @@ static void put_float(struct walk *w, struct tsm_str name, double value)
         w->dropped->not_finite++;
 }
 
+static void put_count(struct walk *w, struct tsm_str name, uint64_t count)
+{
+    if (w->opt->types_as_sent)
+        put_float(w, name, (double)count);
+    else
+        put_integer(w, name, count);
+}
+
+/* Each point of a metric may choose between an integer and a double, so its field is a float. */
 static void put_fields(struct walk *w, const struct point *p)
 {
     struct tsm_str name = w->counter ? TSM_STR("counter") : TSM_STR("gauge");
     if (!p->value.p)
-        put_float(w, TSM_STR("count"), (double)word(p->count));
-    else if (p->integer)
+        put_count(w, TSM_STR("count"), word(p->count));
+    else if (p->integer && w->opt->types_as_sent)
         put_integer(w, name, word(p->value));
     else
-        put_float(w, name, real(p->value));
+        put_float(w, name, p->integer ? (double)(int64_t)word(p->value) : real(p->value));
     if (p->sum.p || w->kind == SUMMARY)
         put_float(w, TSM_STR("sum"), real(p->sum));
     if (p->min.p)
         put_float(w, TSM_STR("min"), real(p->min));
     if (p->max.p)
         put_float(w, TSM_STR("max"), real(p->max));
-    double below = 0;
+    uint64_t below = 0;
     for (size_t i = 0; i < w->values.len / WORD; i++) {
         struct tsm_str value = item(&w->values, i);
-        below += (double)word(value);
-        put_float(w, w->names[i], w->kind == SUMMARY ? real(value) : below);
+        if (w->kind == SUMMARY)
+            put_float(w, w->names[i], real(value));
+        else
+            put_count(w, w->names[i], below += word(value));
     }
     if (word(p->start))
         put_integer(w, START, word(p->start));
@@ -315,14 +347,14 @@ static uint32_t claim(struct walk *w, int64_t time)
 }
 
 /* A second point of the same series and time would replace the first. Different attributes may
- * give the same tags, as 200 and "200" do. */
-static void put_point(struct walk *w, int64_t time)
+ * give the same tags, as 200 and "200" do. Returns whether a point was appended. */
+static bool put_point(struct walk *w, int64_t time)
 {
     struct tsm_points *out = w->d.out;
     uint32_t entry = claim(w, time);
     if (entry == TSM_MAP_NONE) {
         tsm_maker_point(&w->d, time);
-        return;
+        return true;
     }
     struct tsm_field *earlier = &out->fields[out->points[entry / 2].first_field];
     struct tsm_field *fields = &out->fields[out->nfields];
@@ -338,6 +370,52 @@ static void put_point(struct walk *w, int64_t time)
         reject(w, "another point has the same tags and time: empty attributes are dropped, and "
                   "the others become text");
     w->d.nfields = 0;
+    return false;
+}
+
+/* ---- zeros at the start of a series ---------------------------------------------------------- */
+
+/* Notes the last point if its series is young. A start that equals the time means that the true one
+ * is unknown, so that the value is only a baseline. But an SDK knows it, and has a coarse clock. */
+static void note_start(struct walk *w, int64_t start, int64_t time)
+{
+    if (!w->accumulates || start <= 0 || start > time || time - start > YOUNG)
+        return;
+    const uint64_t baseline = w->d.hash ^ tsm_hash(tsm_str((const char *)&start, sizeof start));
+    if (start == time)
+        tsm_key_cache_add(w->opt->baselines, baseline);
+    if (start == time ? !w->from_sdk : tsm_key_cache_has(w->opt->baselines, baseline))
+        return;
+    TSM_GROW(w->young, w->nyoung + 1, w->capyoung);
+    w->young[w->nyoung++] = (struct young){(uint32_t)w->d.out->n - 1, w->kind == SUMMARY,
+                                           start - (start == time)};
+}
+
+/* Extremes and quantiles have no value while nothing has been observed. */
+static bool begins_at_zero(struct tsm_str field, bool summary)
+{
+    return summary ? tsm_str_eq(field, TSM_STR("count")) || tsm_str_eq(field, TSM_STR("sum"))
+                   : !tsm_str_eq(field, TSM_STR("min")) && !tsm_str_eq(field, TSM_STR("max"));
+}
+
+/* After all real points, as these keep their times. */
+static void put_zeros(struct walk *w, const struct young *y)
+{
+    const struct tsm_point p = w->d.out->points[y->point];
+    w->d.key = p.raw_key;
+    w->d.hash = p.hash;
+    if (claim(w, y->time) != TSM_MAP_NONE)
+        return;
+    for (uint32_t i = 0; i < p.nfields; i++) {
+        const struct tsm_field f = w->d.out->fields[p.first_field + i];
+        if (tsm_str_eq(f.name, START))
+            tsm_maker_field(&w->d, f);
+        else if (begins_at_zero(f.name, y->summary))
+            tsm_maker_field(&w->d, (struct tsm_field){.name = f.name, .type = f.type});
+    }
+    TSM_ASSERT(w->d.nfields >= 2); /* a counter or a count, and the start */
+    tsm_maker_point(&w->d, y->time);
+    w->dropped->zeros++;
 }
 
 /* ---- the walk -------------------------------------------------------------------------------- */
@@ -365,7 +443,8 @@ static void take_point(struct walk *w, struct tsm_str message)
     }
     w->dropped->exemplars += p.exemplars;
     put_fields(w, &p);
-    put_point(w, (int64_t)word(p.time));
+    if (put_point(w, (int64_t)word(p.time)))
+        note_start(w, (int64_t)word(p.start), (int64_t)word(p.time));
 }
 
 static void take_data(struct walk *w, struct tsm_str data)
@@ -380,6 +459,7 @@ static void take_data(struct walk *w, struct tsm_str data)
             monotonic = f.value;
     w->counter = monotonic && temporality == CUMULATIVE;
     w->delta = temporality == DELTA;
+    w->accumulates = w->kind == SUM ? w->counter : w->kind == SUMMARY || temporality == CUMULATIVE;
     for (uint32_t id; (id = next(w, &data, &f));)
         if (id == DATA_POINT && w->kind == EXPONENTIAL)
             w->dropped->exponential++;
@@ -446,6 +526,8 @@ static void take_resource(struct walk *w, struct tsm_str group)
     struct tsm_pb_field f;
     read_origin(w, group, RESOURCE_ATTRIBUTE);
     tsm_otlp_tags_join(&w->resource, &(struct tsm_otlp_tags){0}, &w->own);
+    const struct tsm_series resource = {.tags = w->resource.list, .ntags = w->resource.n};
+    w->from_sdk = w->opt->from_sdk || tsm_series_tag(&resource, TSM_STR("telemetry.sdk.name")).p;
     for (uint32_t id; (id = next(w, &group, &f));)
         if (id == GROUP_MEMBER)
             take_scope(w, f.bytes);
@@ -466,12 +548,14 @@ static void release(struct walk *w)
     tsm_buf_release(&w->values);
     tsm_buf_release(&w->named);
     tsm_free(w->names);
+    tsm_free(w->young);
 }
 
-int tsm_otlp_metrics(struct tsm_str message, struct tsm_points *out,
-                     struct tsm_otlp_dropped *dropped, struct tsm_err *err)
+int tsm_otlp_metrics(struct tsm_str message, const struct tsm_otlp_options *opt,
+                     struct tsm_points *out, struct tsm_otlp_dropped *dropped, struct tsm_err *err)
 {
-    struct walk w = {.d = {.out = out, .faults = &dropped->invalid, .most = NAMES_MOST},
+    struct walk w = {.opt = opt,
+                     .d = {.out = out, .faults = &dropped->invalid, .most = NAMES_MOST},
                      .dropped = dropped};
     struct tsm_pb_field f;
     bool known = message.n == 0;
@@ -481,6 +565,10 @@ int tsm_otlp_metrics(struct tsm_str message, struct tsm_points *out,
             take_resource(&w, f.bytes);
         known |= id == REQUEST_RESOURCE;
     }
+    for (size_t i = 0; i < w.nyoung && w.d.bytes <= w.d.most && tsm_account_step(NULL) == TSM_OK;
+         i++)
+        put_zeros(&w, &w.young[i]);
+    out->fit = opt->types_as_sent ? TSM_FIT_NONE : TSM_FIT_ANY;
     release(&w);
     int rc = known && !w.r.ended ? TSM_OK
                                  : tsm_err_set(err, TSM_EPARSE, "malformed request for metrics");

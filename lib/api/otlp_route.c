@@ -10,6 +10,7 @@
 #include "api/routes.h"
 #include "api/spares.h"
 #include "api/write.h"
+#include "meta/level.h"
 #include "result/cell_text.h"
 #include "base/banned.h"
 
@@ -55,7 +56,9 @@ static bool answer(struct tsm_request *r, const struct tsm_write_result *result,
     tsm_request_status(r, TSM_HTTP_OK);
     bool json = is_json(r);
     r->type = json ? "application/json" : "application/x-protobuf";
-    (json ? put_json : put_protobuf)(&r->text, call->points - stored, tsm_buf_view(&text));
+    /* The service does not tell whether it has rejected data points, or the zeros added to them. */
+    uint64_t rejected = call->points - (stored > call->zeros ? stored : call->zeros);
+    (json ? put_json : put_protobuf)(&r->text, rejected, tsm_buf_view(&text));
     tsm_buf_release(&text);
     return true;
 }
@@ -72,13 +75,29 @@ static void withhold(struct tsm_request *r, const struct tsm_otlp_dropped *d)
         {d->exemplars, "exemplars are left out: set OTEL_METRICS_EXEMPLAR_FILTER=always_off"},
     };
     tsm_write_losses(r, &d->invalid, losses, sizeof losses / sizeof *losses);
+    call->zeros = d->zeros;
     call->withheld = d->invalid.points + d->exponential + d->unrecorded;
     TSM_API_COUNT(call->api, otlp_not_finite, d->not_finite);
     TSM_API_COUNT(call->api, otlp_exemplars, d->exemplars);
 }
 
+/* Whether all groups that may get the points convert numbers to the types of their fields. */
+static bool converts_numbers(const struct tsm_api_call *call)
+{
+    const struct tsm_service *s = call->api->service;
+    const struct tsm_group_map *map = &call->meta->map;
+    for (size_t i = 0; i < map->ngroups; i++)
+        if (map->groups[i].level && map->groups[i].level < TSM_LEVEL_FIT)
+            return false;
+    return !s->level || s->level(s->ctx) >= TSM_LEVEL_FIT;
+}
+
 static bool read_points(struct tsm_request *r, struct tsm_points *points)
 {
+    const struct tsm_otlp_options opt = {
+        .baselines = tsm_call(r)->api->keys,
+        .from_sdk = tsm_str_starts(tsm_request_field(r, "User-Agent"), TSM_STR("OTel-OTLP-")),
+        .types_as_sent = !converts_numbers(tsm_call(r))};
     struct tsm_otlp_dropped dropped;
     struct tsm_err err;
     TSM_API_COUNT(tsm_call(r)->api, write_bytes, r->body.len);
@@ -88,7 +107,8 @@ static bool read_points(struct tsm_request *r, struct tsm_points *points)
     bool json = is_json(r);
     int rc = json ? tsm_otlp_from_json(tsm_buf_view(&r->body), &converted, &err) : TSM_OK;
     if (rc == TSM_OK)
-        rc = tsm_otlp_metrics(tsm_buf_view(json ? &converted : &r->body), points, &dropped, &err);
+        rc = tsm_otlp_metrics(tsm_buf_view(json ? &converted : &r->body), &opt, points, &dropped,
+                              &err);
     tsm_buf_release(&converted);
     tsm_call(r)->answer = answer;
     if (rc == TSM_OK)

@@ -47,7 +47,20 @@ enum match { MATCH_EQUAL, MATCH_NOT_EQUAL, MATCH_REGEX, MATCH_NOT_REGEX, MATCHES
 
 #define NAME_LABEL TSM_STR("__name__")
 #define FIELD TSM_STR("value")
+#define MARKER TSM_STR("__marker__") /* no label has it, as Prometheus reserves such names */
 #define NO_NAME TSM_STR("prom_metric_not_specified")
+
+/* A float field holds only finite numbers. Any other sample is a text in the field MARKER. */
+enum { MARKER_STALE, MARKER_PLUS, MARKER_MINUS, MARKER_NAN, MARKERS };
+static const struct marker {
+    const char *text;
+    uint64_t bits;
+} markers[MARKERS] = {
+    [MARKER_STALE] = {"stale", 0x7ff0000000000002}, /* the series has ended */
+    [MARKER_PLUS] = {"+Inf", 0x7ff0000000000000},
+    [MARKER_MINUS] = {"-Inf", 0xfff0000000000000},
+    [MARKER_NAN] = {"NaN", 0x7ff8000000000001},
+};
 
 static int malformed(struct tsm_err *err, const char *what)
 {
@@ -265,18 +278,27 @@ static bool look_at_series(struct writing *w, struct tsm_pb_reader *series, uint
     return good && more == 0 && !w->pending.p;
 }
 
+static struct tsm_field marker_of(uint64_t bits)
+{
+    const struct marker *m = markers;
+    while (m->bits != bits && m < &markers[MARKER_NAN])
+        m++;
+    return (struct tsm_field){MARKER, TSM_STRING, {.s = tsm_str_of(m->text)}};
+}
+
 static void add_sample(struct writing *w, const struct tsm_pb_field *f)
 {
     struct sample s;
     int64_t t;
     if (!read_sample(f, &s)) {
         drop(w, 1, "malformed sample");
-    } else if (!isfinite(s.value.f)) {
-        w->dropped->not_finite++;
     } else if (ckd_mul(&t, s.ms, (int64_t)TSM_MSEC) || t < TSM_TIME_MIN || t > TSM_TIME_MAX) {
         drop(w, 1, "time outside range");
     } else {
-        tsm_maker_field(&w->d, (struct tsm_field){FIELD, TSM_FLOAT, {.f = s.value.f}});
+        const bool finite = isfinite(s.value.f);
+        w->dropped->not_finite += !finite;
+        tsm_maker_field(&w->d, finite ? (struct tsm_field){FIELD, TSM_FLOAT, {.f = s.value.f}}
+                                      : marker_of(s.value.bits));
         tsm_maker_point(&w->d, t);
     }
 }
@@ -290,7 +312,7 @@ static void take_series(struct writing *w, struct tsm_str series)
         drop(w, samples ? samples : 1, "malformed series");
         return;
     }
-    if (!samples || !tsm_maker_series(&w->d, &w->series, w->length, FIELD, samples))
+    if (!samples || !tsm_maker_series(&w->d, &w->series, w->length, MARKER, samples))
         return;
     while (next_field(&r, &f) > 0)
         if (f.number == SERIES_SAMPLES)
@@ -423,7 +445,7 @@ static int put_query(struct tsm_buf *out, struct tsm_str query)
                 put_condition(&conditions, &m);
         }
     }
-    tsm_buf_puts(out, "SELECT \"value\" FROM ");
+    tsm_buf_puts(out, "SELECT \"value\", __marker__::string FROM ");
     tsm_buf_str(out, source.len ? tsm_buf_view(&source) : TSM_STR("/.*/"));
     tsm_buf_printf(out, " WHERE time >= %" PRId64 " AND time <= %" PRId64, clamp_time(start),
                    clamp_time(end));
@@ -509,6 +531,18 @@ static bool number(const struct tsm_cells *c, size_t i, double *out)
     }
 }
 
+static bool marker(const struct tsm_cells *c, size_t i, uint64_t *bits)
+{
+    if (c->type != TSM_STRING || (c->nulls && c->nulls[i]))
+        return false;
+    for (const struct marker *m = markers; m < markers + MARKERS; m++)
+        if (tsm_str_eq(c->v.s[i], tsm_str_of(m->text))) {
+            *bits = m->bits;
+            return true;
+        }
+    return false;
+}
+
 static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
     struct tsm_prometheus_answer *a = (struct tsm_prometheus_answer *)s;
@@ -518,7 +552,7 @@ static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
         uint64_t u;
     } v;
     for (size_t i = 0; i < rows->n; i++) {
-        if (!number(&rows->columns[1], i, &v.f))
+        if (!number(&rows->columns[1], i, &v.f) && !marker(&rows->columns[2], i, &v.u))
             continue;
         tsm_buf_reset(&a->part);
         tsm_pb_put_fixed64(&a->part, SAMPLE_VALUE, v.u);

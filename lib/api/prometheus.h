@@ -1,8 +1,8 @@
 /*
  * api/prometheus.h: Prometheus' remote write and remote read as points and as InfluxQL, in the
  * mapping of influxdb v1.8 (prometheus/converters.go): a metric's name is the measurement, every
- * label (also __name__) a tag, the value the field "value"; values that are no finite number are
- * left out.
+ * label (also __name__) a tag, the value the field "value". influxd drops samples that are no
+ * finite number; here they are texts in the field "__marker__", and remote read gives them back.
  *
  * Messages are protobuf (prometheus/prompb/remote.proto, types.proto, and for remote write 2.0
  * io/prometheus/write/v2/types.proto) packed by snappy. Any bytes may come.
@@ -24,7 +24,7 @@ enum tsm_prometheus_version tsm_prometheus_version_of(struct tsm_str content_typ
 
 /* What a write has besides its points. Metadata does not count. */
 struct tsm_prometheus_dropped {
-    uint64_t not_finite; /* samples: NaN, which marks a series as stale, and infinities */
+    uint64_t not_finite; /* No loss: samples that became markers. */
     uint64_t histograms, exemplars;
     /* Samples with a wrong time or series; a malformed series is one. */
     struct tsm_maker_faults invalid;

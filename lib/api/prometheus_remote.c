@@ -34,32 +34,29 @@ static void add_count(struct tsm_request *r, const char *header, uint64_t n)
     tsm_request_header(r, header, tsm_str_of(tsm_arena_printf(&r->arena, "%" PRIu64, n)));
 }
 
-/* Without these headers a sender of 2.0 takes a 204 for that of a receiver of 1.0. Prometheus logs
- * an error for any sample that they leave out, also with 204 and 1.0. But every series ends with a
- * NaN. So those count as written: the gap stands for them. */
+/* Without these headers a sender of 2.0 takes a 204 for that of a receiver of 1.0. */
 static bool tell_written(struct tsm_request *r, const struct tsm_write_result *result,
                          uint64_t stored)
 {
     const struct tsm_api_call *call = tsm_call(r);
-    add_count(r, "X-Prometheus-Remote-Write-Samples-Written",
-              result->code == TSM_OK ? stored + call->gaps : 0);
+    add_count(r, "X-Prometheus-Remote-Write-Samples-Written", result->code == TSM_OK ? stored : 0);
     add_count(r, "X-Prometheus-Remote-Write-Histograms-Written", 0);
     add_count(r, "X-Prometheus-Remote-Write-Exemplars-Written", 0);
-    if (call->gaps)
-        add_count(r, "X-Tsm-Samples-Not-Finite", call->gaps);
+    if (call->markers)
+        add_count(r, "X-Tsm-Samples-Not-Finite", call->markers);
     if (result->code == TSM_OK)
         (void)tsm_write_report(r, result, stored); /* the usual answer has it */
     return false;
 }
 
-/* Makes the write a partial one. Exemplars and values that are not finite do not, as in influxd. */
+/* Makes the write a partial one. Exemplars do not, as in influxd. */
 static void withhold(struct tsm_request *r, const struct tsm_prometheus_dropped *d)
 {
     struct tsm_api_call *call = tsm_call(r);
     const struct tsm_write_loss loss = {d->histograms, "native histograms cannot be stored"};
     tsm_write_losses(r, &d->invalid, &loss, 1);
     call->withheld = d->invalid.points + d->histograms;
-    call->gaps = d->not_finite;
+    call->markers = d->not_finite;
     TSM_API_COUNT(call->api, prometheus_not_finite, d->not_finite);
     TSM_API_COUNT(call->api, prometheus_exemplars, d->exemplars);
 }

@@ -21,15 +21,34 @@ void tsm_rejected_sort(struct tsm_rejected *list, size_t n)
     tsm_sort(list, n, sizeof *list, compare);
 }
 
+/* Puts a member at the end of the answer, unless that is no JSON object or would be too long. */
+static void add_member(struct tsm_buf *answer, struct tsm_buf *member)
+{
+    size_t end = answer->len && answer->data[0] == '{' ? answer->len : 0;
+    while (end && answer->data[end - 1] != '}')
+        end--;
+    tsm_buf_puts(member, "}\n");
+    if (end && end + member->len < ANSWER_MOST) {
+        answer->len = end - 1;
+        tsm_buf_str(answer, tsm_buf_view(member));
+    }
+    tsm_buf_release(member);
+}
+
+void tsm_rejected_advise(const char *advice, struct tsm_buf *answer)
+{
+    struct tsm_buf out = {0};
+    tsm_buf_puts(&out, ",\"hint\":");
+    tsm_json_string(&out, tsm_str_of(advice));
+    add_member(answer, &out);
+}
+
 void tsm_rejected_print(const struct tsm_rejected *list, size_t n, struct tsm_buf *answer)
 {
     struct tsm_buf out = {0};
     struct tsm_str cause = {0};
-    size_t end = answer->len;
-    while (end && answer->data[end - 1] != '}')
-        end--;
     tsm_buf_puts(&out, ",\"rejected\":[");
-    for (size_t i = 0; i < n && end + out.len < ANSWER_MOST; i++) {
+    for (size_t i = 0; i < n && out.len < ANSWER_MOST; i++) {
         tsm_buf_printf(&out, "%s[%u", i ? "," : "", list[i].point);
         if (!i || !tsm_str_eq(list[i].cause, cause)) {
             cause = list[i].cause;
@@ -38,12 +57,8 @@ void tsm_rejected_print(const struct tsm_rejected *list, size_t n, struct tsm_bu
         }
         tsm_buf_byte(&out, ']');
     }
-    tsm_buf_puts(&out, "]}\n");
-    if (end && end + out.len < ANSWER_MOST) {
-        answer->len = end - 1;
-        tsm_buf_str(answer, tsm_buf_view(&out));
-    }
-    tsm_buf_release(&out);
+    tsm_buf_byte(&out, ']');
+    add_member(answer, &out);
 }
 
 size_t tsm_rejected_parse(struct tsm_str answer, struct tsm_arena *a, struct tsm_rejected **list)

@@ -26,7 +26,9 @@ struct tsm_rejected {
 };
 
 void tsm_rejected_sort(struct tsm_rejected *list, size_t n);
-/* Adds them, ascending, to an answer of one member; not when they would make it very long. */
+/* Adds the member "hint" to an error in JSON. */
+void tsm_rejected_advise(const char *advice, struct tsm_buf *answer);
+/* Adds them, ascending, to an error in JSON; not when they would make it very long. */
 void tsm_rejected_print(const struct tsm_rejected *list, size_t n, struct tsm_buf *answer);
 /* Takes them out of an answer. How many there are; 0: it does not tell. Causes are in the arena,
  * the list is of tsm_alloc(). */

@@ -145,7 +145,8 @@ struct tsm_service {
     void (*index)(void *ctx, char text[TSM_INDEX_TEXT]);
     /* Whether even a write must enter() first, as the group takes none yet. May be NULL. */
     bool (*is_starting)(void *ctx);
-    bool (*leads)(void *ctx); /* Whether this member is the leader. May be NULL. */
+    bool (*leads)(void *ctx);     /* Whether this member is the leader. May be NULL. */
+    uint64_t (*level)(void *ctx); /* The feature version of its group. NULL: it has no group. */
     /* Whether other members have the same points. May be NULL. */
     bool (*has_peers)(void *ctx);
     bool in_cluster; /* it is a node with a map, and gets requests that others have routed */

@@ -166,6 +166,11 @@ void tsm_write_losses(struct tsm_request *r, const struct tsm_maker_faults *faul
             remark(r, list[i].cause, list[i].n, NULL);
 }
 
+static bool has_conflict(const struct tsm_write_result *result)
+{
+    return result->rejected && tsm_reason_of_text(result->first_cause) == TSM_REASON_OTHER_TYPE;
+}
+
 const char *tsm_write_report(struct tsm_request *r, const struct tsm_write_result *result,
                              uint64_t stored)
 {
@@ -174,6 +179,8 @@ const char *tsm_write_report(struct tsm_request *r, const struct tsm_write_resul
         remark(r, call->withheld_cause, 0, NULL);
     if (result->rejected)
         remark(r, result->first_cause, result->rejected, "for this or other causes");
+    if (has_conflict(result))
+        remark(r, TSM_TYPE_ADVICE, 0, NULL);
     if (stored < call->points)
         tsm_loss_log(r, call->points - stored, tsm_str_of(call->remark));
     return call->remark;
@@ -213,8 +220,9 @@ static bool answer_v3(struct tsm_request *r, const struct tsm_write_result *resu
         const char *cause = call->withheld ? call->withheld_cause : result->first_cause;
         tsm_buf_puts(&call->parse_errors, call->parse_errors.len ? "," : "");
         describe(&call->parse_errors, NULL,
-                 tsm_str_of(tsm_arena_printf(&r->arena, "%s dropped=%" PRIu64, cause,
-                                             call->points - stored)));
+                 tsm_str_of(tsm_arena_printf(&r->arena, "%s dropped=%" PRIu64 "%s", cause,
+                                             call->points - stored,
+                                             has_conflict(result) ? "; " TSM_TYPE_ADVICE : "")));
     }
     list_lines(r, false);
     return true;
@@ -285,6 +293,8 @@ static void answer(struct tsm_request *r, const struct tsm_write_result *result)
             partial(r, tsm_buf_view(&call->parse_errors), 0);
         else
             tsm_request_status(r, TSM_HTTP_NO_CONTENT);
+        if (has_conflict(result) && !call->remark)
+            tsm_rejected_advise(TSM_TYPE_ADVICE, &r->text);
         /* Points that the service has not seen would be missing in the list. */
         if (result->nlist && !call->parse_errors.len && !call->withheld)
             tsm_rejected_print(result->list, result->nlist, &r->text);
@@ -371,6 +381,9 @@ static bool parse(struct write *w)
         return false;
     }
     call->parsed = true;
+    w->points.fit = tsm_str_eq(tsm_parameter(&r->url, TSM_STR("numbers")), TSM_STR("any"))
+                        ? TSM_FIT_ANY
+                        : TSM_FIT_SIGN;
     check_keys(w);
     if (w->unsaid)
         tsm_points_check_unit(&w->points, 0, &(struct tsm_unit_check){.option = "precision="},

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/utf8.h"
+#include "format/reason.h"
 #include "influxql/redact.h"
 #include "base/banned.h"
 
@@ -86,6 +87,7 @@ int tsm_rejects_add(struct tsm_rejects *r, const struct tsm_load_reject *line, s
         if (r->before)
             r->before(r->ctx);
         fprintf(stderr, "%s\n", tsm_buf_cstr(&message));
+        r->conflict |= tsm_reason_of_text(line->cause) == TSM_REASON_OTHER_TYPE;
     }
     if (r->open)
         rc = save(r, line, tsm_buf_view(&message), err);
@@ -104,6 +106,11 @@ int tsm_rejects_close(struct tsm_rejects *r, struct tsm_err *err)
         if (r->before)
             r->before(r->ctx);
         fprintf(stderr, "... and %" PRIu64 " more\n", r->count - r->show);
+    }
+    if (r->conflict) {
+        if (r->before)
+            r->before(r->ctx);
+        fputs("hint: " TSM_TYPE_ADVICE "\n", stderr);
     }
     tsm_buf_release(&r->header);
     if (!r->open)

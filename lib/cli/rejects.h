@@ -20,6 +20,7 @@ struct tsm_rejects {
     /* for rejects.c alone: */
     struct tsm_file file;
     bool open;
+    bool conflict;         /* a line that was reported has a type conflict */
     struct tsm_buf header; /* the last header that was written */
 };
 

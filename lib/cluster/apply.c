@@ -216,6 +216,7 @@ static int apply_own(struct tsm_own *own, const struct tsm_raft_committed *c, st
                                    .index = c->index,
                                    .ours = tsm_str((const char *)c->p, c->len)};
     struct tsm_points part = *w->points;
+    part.fit = w->fit;
     part.points += own->from;
     part.n = part.cap = own->to - own->from;
     tsm_points_settle(&part, entry.now);
@@ -263,6 +264,7 @@ static int apply_decoded(struct tsm_data_node *n, struct tsm_raft_entry *entry,
         part.points += ahead->from;
         part.n = part.cap = ahead->n;
         part.open_unit = entry->unit;
+        part.fit = entry->fit;
     } else {
         tsm_points_reset(points);
         rc = reject_malformed(n, tsm_entry_points(entry, &n->unpacked, points, err), err);

@@ -187,6 +187,7 @@ static bool propose_part(struct tsm_write *w, struct tsm_entry_encoder *e, size_
                                   .db = w->db,
                                   .rp = w->rp,
                                   .limited = w->limited,
+                                  .fit = w->fit,
                                   .packs = true};
     own->proposal.bytes = tsm_entry_batch(e, &head, w->points, from, to, &own->proposal.len);
     atomic_fetch_add(&w->left, 1);
@@ -351,7 +352,7 @@ static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
 }
 
 static struct tsm_write *new_write(struct tsm_data_node *n, const struct tsm_write_to *to,
-                                   size_t bytes)
+                                   const struct tsm_points *points, size_t bytes)
 {
     struct tsm_str db = to->database, rp = to->rp;
     struct tsm_account *account = tsm_account_enter(NULL);
@@ -367,6 +368,8 @@ static struct tsm_write *new_write(struct tsm_data_node *n, const struct tsm_wri
     w->rp = tsm_str(names + db.n, rp.n);
     if (!to->ignore_limits)
         w->limited = TSM_LIMITS_OF_POLICY;
+    w->fit = atomic_load(&n->level) >= TSM_LEVEL_FIT ? points->fit : TSM_FIT_NONE;
+    w->offered = points->n;
     w->parsed = to->parsed;
     w->restores = to->ignore_limits == TSM_IGNORE_ALL;
     w->spooled = to->ignore_limits == TSM_IGNORE_SPOOLED;
@@ -398,8 +401,7 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     atomic_fetch_add(&n->counts.writes, 1);
     atomic_fetch_add(&n->counts.rows, points->n);
     atomic_fetch_add(&n->counts.values, points->nfields);
-    struct tsm_write *w = new_write(n, to, bytes);
-    w->offered = points->n;
+    struct tsm_write *w = new_write(n, to, points, bytes);
     w->owned = *points;
     w->points = &w->owned;
     w->text = *text;
@@ -427,8 +429,7 @@ static int write_and_wait(struct tsm_data_node *n, const struct tsm_write_to *to
         return rc;
     }
     tsm_waiter_init(&waiter);
-    struct tsm_write *w = new_write(n, to, bytes);
-    w->offered = points->n;
+    struct tsm_write *w = new_write(n, to, points, bytes);
     w->points = points;
     w->reject = reject;
     w->reject_ctx = reject_ctx;
@@ -519,6 +520,11 @@ static int backend_catch_up(void *node, const struct tsm_statement *st, struct t
     return n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
 }
 
+static uint64_t service_level(void *node)
+{
+    return atomic_load(&((struct tsm_data_node *)node)->level);
+}
+
 static int service_flush(void *node, struct tsm_err *err)
 {
     return tsm_data_node_flush(node, err);
@@ -553,6 +559,7 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .index = opt->identity ? tsm_node_index : NULL,
         .is_starting = opt->identity ? tsm_node_is_below_floor : NULL,
         .leads = opt->identity ? service_leads : NULL,
+        .level = service_level,
         .in_cluster = opt->map,
         .wait_for_all = opt->identity ? tsm_node_wait_for_all : NULL,
         .flush = service_flush,

@@ -42,6 +42,7 @@ void tsm_points_reset(struct tsm_points *b)
     b->n = 0;
     b->nfields = 0;
     b->open_unit = 0;
+    b->fit = TSM_FIT_NONE;
     if (b->arena.head)
         tsm_arena_release(&b->arena);
 }

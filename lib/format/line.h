@@ -34,6 +34,14 @@ struct tsm_point {
     struct tsm_str text; /* the whole line, without its end */
 };
 
+/* Which numbers of a write may take the other type that their field has in the shard
+ * (format/number_fit.h). The raft log stores these values. */
+enum tsm_fit {
+    TSM_FIT_NONE,
+    TSM_FIT_SIGN, /* 6u fits an integer field, and 6i an unsigned one */
+    TSM_FIT_ANY,  /* also floats and integers fit each other, for protocols without field types */
+};
+
 /* Parsed points. The parsing threads hand them to the memtable in batches. */
 struct tsm_points {
     struct tsm_point *points;
@@ -44,6 +52,7 @@ struct tsm_points {
     /* Some points have the time TSM_TIME_OPEN, and get theirs by tsm_points_settle(), in whole
      * units of so many nanoseconds. 0: all have one. */
     int64_t open_unit;
+    enum tsm_fit fit; /* Whoever stores the points converts such numbers in `fields`. */
 };
 
 /* No point has this time: influxd's begin later. */

@@ -78,6 +78,7 @@ static const struct phrase {
 static const struct {
     const char *fragment, *hint;
 } error_hints[] = {
+    {TSM_TYPE_CONFLICT ": input field", TSM_TYPE_ADVICE},
     {"time and a string are not compatible", TIMES},
     {"invalid timestamp string", TIMES},
     {"field must contain at least one variable", "a name takes double quotes, as in \"Power (W)\""},

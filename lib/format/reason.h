@@ -12,6 +12,10 @@
 
 #define TSM_REASON_HEADER "X-Tsm-Reason"
 #define TSM_TYPE_CONFLICT "field type conflict"
+/* The way out of a conflict. It is never a part of influxd's message, which clients parse whole. */
+#define TSM_TYPE_ADVICE                                                                      \
+    "write the type that the field has (1 is a float, 1i an integer), or change that type: " \
+    "tsm-edit convert MEASUREMENT FIELD TYPE"
 #define TSM_TYPE_PENDING "the groups cannot agree on a field type now"
 #define TSM_ROWS_CHANGED "other clients keep writing to rows that match: repeat the delete later"
 

@@ -310,6 +310,7 @@ static void begin_try(struct tsm_inlet *in, struct tsm_inlet_part *p)
         struct tsm_buf own = {0};
         tsm_buf_str(&own, tsm_buf_view(&p->text));
         parse(in, tsm_buf_cstr(&own), p->lines, p->n, NULL, &points);
+        points.fit = TSM_FIT_SIGN;
         atomic_store(&p->pending, true);
         in->service->write(in->service->ctx, &to, &points, &own, written, p);
     }

@@ -11,6 +11,7 @@
 
 enum {
     TSM_LEVEL_FLOOR = 7, /* The version of the release in base/release.h. */
+    TSM_LEVEL_FIT = 8,   /* A write in the raft log says which numbers may change their type. */
 };
 
 /* An entry must have the effect that it had when it was logged. Tools, which apply changes without

@@ -28,6 +28,7 @@ enum {
     SEGMENT = 16 << 20, /* bytes, after which a new one begins */
     PIECE = 1 << 20,    /* that is read at a time, at least */
     PARCEL_HEAD = 9,
+    ANY_NUMBER = 3, /* in place of the kind: points whose parcel has any_number */
     DONE = 5 * 8,
     DONE_SET = 2 * 8 + TSM_BACKLOG_AHEAD / 8,
     DONE_LONG = DONE + 8 + 2 * DONE_SET + 8,
@@ -282,10 +283,15 @@ void tsm_backlog_state(struct tsm_backlog *b, struct tsm_backlog_state *s)
 
 /* ---- appending ------------------------------------------------------------------------------- */
 
+static enum tsm_parcel_kind kind_of(const uint8_t *head)
+{
+    return head[0] == ANY_NUMBER ? TSM_PARCEL_POINTS : (enum tsm_parcel_kind)head[0];
+}
+
 static void add_record(struct tsm_buf *out, const struct tsm_parcel *p, uint64_t sequence)
 {
     struct tsm_buf payload = {0};
-    uint8_t head[PARCEL_HEAD] = {(uint8_t)p->kind};
+    uint8_t head[PARCEL_HEAD] = {p->any_number ? ANY_NUMBER : (uint8_t)p->kind};
     tsm_put_be32(head + 1, (uint32_t)p->database.n);
     tsm_put_be32(head + 5, (uint32_t)p->rp.n);
     tsm_buf_grow(&payload, PARCEL_HEAD + p->database.n + p->rp.n + p->content.len);
@@ -461,7 +467,8 @@ static bool add_parcel(const struct tsm_backlog *b, struct tsm_backlog_batch *ba
     struct tsm_str content = tsm_str(names.p + names.n, record->payload.n - PARCEL_HEAD - names.n);
     const struct tsm_parcel first = {
         .kind = batch->kind, .database = batch->database, .rp = batch->rp};
-    const struct tsm_parcel p = {.kind = (enum tsm_parcel_kind)head[0],
+    const struct tsm_parcel p = {.kind = kind_of(head),
+                                 .any_number = head[0] == ANY_NUMBER,
                                  .database = tsm_str(names.p, database),
                                  .rp = tsm_str(names.p + database, rp)};
     if (batch->ahead.base && record->sequence - batch->last - 1 >= TSM_BACKLOG_AHEAD)
@@ -474,11 +481,13 @@ static bool add_parcel(const struct tsm_backlog *b, struct tsm_backlog_batch *ba
         return false;
     if (batch->last &&
         (p.kind != batch->kind || p.kind != TSM_PARCEL_POINTS ||
+         p.any_number != batch->any_number ||
          !tsm_str_eq(tsm_parcel_undated(p.database), tsm_parcel_undated(batch->database)) ||
          !tsm_str_eq(p.rp, batch->rp) || batch->content.len + content.n > most))
         return false;
     if (!batch->last) {
         batch->kind = p.kind;
+        batch->any_number = p.any_number;
         tsm_buf_str(&batch->names, names);
         batch->database = tsm_str(tsm_buf_cstr(&batch->names), database);
         batch->rp = tsm_str(batch->database.p + database, rp);
@@ -497,7 +506,7 @@ static bool is_parcel(const struct tsm_wal_record *record)
 {
     const uint8_t *head = (const uint8_t *)record->payload.p;
     return record->payload.n >= PARCEL_HEAD &&
-           (head[0] == TSM_PARCEL_POINTS || head[0] == TSM_PARCEL_STATEMENT) &&
+           (kind_of(head) == TSM_PARCEL_POINTS || kind_of(head) == TSM_PARCEL_STATEMENT) &&
            (uint64_t)tsm_get_be32(head + 1) + tsm_get_be32(head + 5) <=
                record->payload.n - PARCEL_HEAD;
 }
@@ -656,8 +665,9 @@ static int sift_record(const struct tsm_wal_record *record, struct tsm_str bytes
     const uint8_t *head = (const uint8_t *)record->payload.p;
     struct tsm_str database = tsm_str(record->payload.p + PARCEL_HEAD, tsm_get_be32(head + 1));
     struct tsm_str rp = tsm_str(database.p + database.n, tsm_get_be32(head + 5));
-    struct tsm_parcel *p = tsm_parcel_new((enum tsm_parcel_kind)head[0], database, rp);
+    struct tsm_parcel *p = tsm_parcel_new(kind_of(head), database, rp);
     bool other = false;
+    p->any_number = head[0] == ANY_NUMBER;
     tsm_buf_add(&p->content, rp.p + rp.n, record->payload.n - PARCEL_HEAD - database.n - rp.n);
     int rc = p->kind == TSM_PARCEL_POINTS ? sieve->sift(sieve->ctx, p, &other, err) : TSM_OK;
     if (!other)

@@ -62,6 +62,7 @@ struct tsm_backlog_ahead {
 struct tsm_backlog_batch {
     enum tsm_parcel_kind kind;
     struct tsm_str database, rp; /* in names */
+    bool any_number;             /* as in its parcels */
     struct tsm_buf names, content;
     uint64_t last;                  /* it has all that waits up to this sequence */
     struct tsm_write_id id;         /* sender 0: it was not sent before, and has none yet */

@@ -97,6 +97,7 @@ static enum tsm_delivery_end send_whole(struct tsm_target *t, enum tsm_parcel_ki
         {"rp", rp},
         {"limits", tsm_str_of(points ? limits[d->accepted] : "")},
         {"consistency", d->all ? TSM_STR("all") : TSM_STR("")},
+        {"numbers", tsm_str_of(points && d->any_number ? "any" : "")},
         {"precision", points ? TSM_STR("ns") : TSM_STR("")},
         {"q", points ? TSM_STR("") : content},
         {"epoch", form.epoch},

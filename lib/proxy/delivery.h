@@ -19,6 +19,7 @@ struct tsm_delivery {
     /* Set by the caller: the points were acknowledged earlier, so these limits do not apply. */
     enum tsm_ignored accepted;
     bool all;                           /* also set by the caller: consistency=all */
+    bool any_number;                    /* likewise, as in the parcel */
     const struct tsm_answer_form *form; /* likewise; NULL: JSON */
     struct tsm_target_answer answer; /* its text: the cause alone, without the number of points */
     struct tsm_buf body;             /* answer to a statement */

@@ -367,7 +367,7 @@ static void stored(void *ctx, const struct tsm_write_result *r)
 
 /* Writes lines, which it takes over. */
 static int store_lines(struct tsm_proxy_groups *g, const struct tsm_write_to *to,
-                       struct tsm_buf *lines, struct storing *s)
+                       struct tsm_buf *lines, enum tsm_fit fit, struct storing *s)
 {
     struct waiting *w = new_waiting(g, to, false, stored, s);
     pthread_mutex_init(&s->mutex, NULL);
@@ -376,6 +376,7 @@ static int store_lines(struct tsm_proxy_groups *g, const struct tsm_write_to *to
     w->text = *lines;
     *lines = (struct tsm_buf){0};
     tsm_parcel_parse(tsm_buf_view(&w->text), &w->points);
+    w->points.fit = fit;
     try(&w->placing, TSM_OK, NULL);
     pthread_mutex_lock(&s->mutex);
     while (!s->done)
@@ -404,7 +405,7 @@ int tsm_proxy_groups_store(struct tsm_proxy_groups *g, const struct tsm_write_to
         tsm_line_point(&lines, &points->points[i], points->fields);
         tsm_buf_byte(&lines, '\n');
     }
-    int rc = store_lines(g, to, &lines, &s);
+    int rc = store_lines(g, to, &lines, points->fit, &s);
     size_t n = points->n, most = n > PIECE ? PIECE : n / 2;
     bool again = most && tsm_reason_of_text(tsm_buf_cstr(&cause)) == TSM_REASON_OTHER_TYPE;
     for (size_t i = 0; again && i < n && rc == TSM_OK; i += most) {
@@ -482,6 +483,7 @@ int tsm_proxy_groups_moved(void *ctx, struct tsm_target *t, const struct tsm_par
     struct tsm_buf others = {0}, database = {0};
     uint64_t own = number_of(g, t);
     tsm_parcel_parse(content, &points);
+    points.fit = p->any_number ? TSM_FIT_ANY : TSM_FIT_SIGN;
     int rc = route_anew(g, p->database, &points, &routing, &m, err);
     if (rc == TSM_OK) {
         for (size_t i = 0; i < points.n; i++)
@@ -498,7 +500,7 @@ int tsm_proxy_groups_moved(void *ctx, struct tsm_target *t, const struct tsm_par
                                         .all = p->terms.all};
         struct storing s = {.err = err, .cause = cause};
         if (others.len) {
-            rc = store_lines(g, &to, &others, &s);
+            rc = store_lines(g, &to, &others, points.fit, &s);
             *rejected = s.rejected;
         }
         if (rc != TSM_OK || !own || !(*stay)->points) {

@@ -49,6 +49,7 @@ struct tsm_parcel {
     struct tsm_str database, rp;
     char *names; /* holds both */
     struct tsm_buf content;
+    bool any_number; /* its points have TSM_FIT_ANY, which lines cannot say */
     uint64_t points;
     uint64_t *series; /* hashes (write_order.h); parcels that share one keep their order */
     size_t nseries;

@@ -241,6 +241,7 @@ static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct
     struct tsm_err err = {0};
     d->accepted = !l->batch ? TSM_IGNORE_SPOOLED : l->parcel->terms.ignore_limits;
     d->all = l->parcel->terms.all;
+    d->any_number = l->parcel->any_number;
     d->form = l->parcel->form;
     d->answer.head.reason = TSM_REASON_NONE;
     if (!is_admitted(q, l->parcel->kind, d))
@@ -299,8 +300,9 @@ static bool belongs(const struct item *first, const struct item *i, size_t bytes
     return a->kind == TSM_PARCEL_POINTS && b->kind == a->kind && first->way == i->way &&
            !a->terms.id.sender && !b->terms.id.sender && !a->terms.lists && !b->terms.lists &&
            a->terms.all == b->terms.all && a->terms.ignore_limits == b->terms.ignore_limits &&
-           first->id.number == i->id.number && bytes + b->content.len <= TSM_PARCEL_MOST &&
-           tsm_str_eq(a->database, b->database) && tsm_str_eq(a->rp, b->rp);
+           a->any_number == b->any_number && first->id.number == i->id.number &&
+           bytes + b->content.len <= TSM_PARCEL_MOST && tsm_str_eq(a->database, b->database) &&
+           tsm_str_eq(a->rp, b->rp);
 }
 
 /* Of the first parcel in memory, which comes to its end without having been sent again. The caller
@@ -657,7 +659,8 @@ static void *keep_main(void *queue)
 static enum tsm_delivery_end deliver_spooled(void *queue, const struct tsm_backlog_batch *b,
                                              struct tsm_delivery *d)
 {
-    const struct tsm_parcel p = {.kind = b->kind, .database = b->database, .rp = b->rp};
+    const struct tsm_parcel p = {
+        .kind = b->kind, .database = b->database, .rp = b->rp, .any_number = b->any_number};
     struct load load = {.parcel = &p, .content = tsm_buf_view(&b->content), .id = b->id};
     struct tsm_queue *q = queue;
     if (is_for_mirror(q, b->kind))

@@ -181,6 +181,7 @@ static int sift(void *pass, struct tsm_parcel *parcel, bool *changed, struct tsm
         return TSM_OK;
     if (exists || successor) {
         tsm_parcel_parse(tsm_buf_view(&parcel->content), &points);
+        points.fit = parcel->any_number ? TSM_FIT_ANY : TSM_FIT_SIGN;
         tsm_route(db, &points, &p->routing);
         rc = divide(p, parcel, db, successor, &points, err);
     } else if (p->gone) {

@@ -262,6 +262,7 @@ static struct tsm_parcel *pack(struct tsm_str db, struct tsm_str rp,
     struct tsm_parcel *p = tsm_parcel_new(TSM_PARCEL_POINTS, db, rp);
     struct ending last = {0};
     size_t i = *from;
+    p->any_number = points->fit == TSM_FIT_ANY;
     tsm_buf_grow(&p->content, bytes_of_lines(points, groups, group, i, most));
     for (; i < points->n; i++) {
         const struct tsm_point *point = &points->points[i];

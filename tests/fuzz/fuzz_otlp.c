@@ -47,7 +47,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
         tsm_buf_reset(&copy);
         tsm_buf_add(&copy, p, n);
     }
-    int rc = tsm_otlp_metrics(tsm_buf_view(&copy), &points, &dropped, NULL);
+    static struct tsm_key_cache baselines;
+    const struct tsm_otlp_options opt = {.baselines = &baselines, .from_sdk = n % 2};
+    int rc = tsm_otlp_metrics(tsm_buf_view(&copy), &opt, &points, &dropped, NULL);
     tsm_buf_release(&copy);
     for (size_t i = 0; rc == TSM_OK && i < points.n; i++)
         check(&points.points[i], points.fields);

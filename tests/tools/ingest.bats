@@ -131,6 +131,17 @@ lines() {
 }
 
 # bats test_tags=quick
+@test "an integer takes the sign of its field if its value fits, also in a dry run" {
+    printf '%s\n' 'm i=6u,u=6i 2' 'm i=9223372036854775808u 3' 'm u=-1i 4' >more
+    ingest <<<'m i=5i,u=5u 1'
+    run -3 ingest --dry-run more
+    [[ $output == *"more:2: "*"more:3: "*"2 lines were rejected"* ]]
+    run -3 ingest more
+    [[ $output == *"more:2: "*"more:3: "*"2 lines were rejected"* ]]
+    [ "$(stored)" = $'m i=5i,u=5u 1\nm i=6i,u=6u 2' ]
+}
+
+# bats test_tags=quick
 @test "rejected lines: told with file and line, saved, ingestible again, exit 3" {
     printf 'm f=1 1\nbad\nm f="x" 2\n' >a
     printf '\n\nm f=true 3\nm f=4 4\n' >b
@@ -141,7 +152,7 @@ lines() {
     [[ $stderr == *"a:2: unable to parse 'bad': missing fields"* ]]
     [[ $stderr == *'a:3: field type conflict: input field "f" on measurement "m" is type string, already exists as type float'* ]]
     [[ $stderr == *'b:3: field type conflict: input field "f" on measurement "m" is type boolean, already exists as type float'* ]]
-    [[ $stderr == *"3 lines were rejected; they are in bad.lp"* ]]
+    [[ $stderr == *"hint: "*"tsm-edit convert"*"3 lines were rejected; they are in bad.lp"* ]]
     [ "$(stored)" = $'m f=1 1\nm f=4 4' ]
     [ "$(grep -v '^#' bad.lp)" = $'bad\nm f="x" 2\nm f=true 3' ]
     [ "$(grep -c '^# [ab]:[0-9]*: ' bad.lp)" -eq 3 ]

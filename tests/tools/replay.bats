@@ -160,6 +160,18 @@ hold_drop() {
     done
 }
 
+@test "a number is converted again, also if a delete has removed the older values since" {
+    ingest x 1
+    serve
+    execute 'DROP FIELD none FROM m' # waits for the feature version
+    send 204 'm value=2u 2'
+    send 204 'm value=-3i 3'
+    replays_alike
+    execute 'DELETE FROM m WHERE time = 1'
+    replays_alike
+    [ "$(values x)" = 2,-3 ]
+}
+
 @test "a delete leaves another database in the log, also after a type conflict there" {
     ingest y 1
     serve

@@ -68,6 +68,31 @@ static void a_batch_comes_back(void **state)
     tsm_buf_release(&unpacked);
 }
 
+static void a_batch_keeps_its_fit_beside_its_guard(void **state)
+{
+    (void)state;
+    struct tsm_entry_encoder *e = tsm_entry_encoder_new();
+    struct tsm_points points = {0}, back = {0};
+    parse("m f=1 10\n", &points);
+    for (int i = 0; i < 6; i++) {
+        struct tsm_raft_entry entry,
+            head = {.now = NOW, .db = TSM_STR("db"), .fit = i / 2, .id.watched = i % 2};
+        size_t len;
+        uint8_t *p = tsm_entry_batch(e, &head, &points, 0, 1, &len);
+        assert_int_equal(tsm_entry_guard(p, len), i % 2 ? TSM_GUARD_WATCHED : TSM_GUARD_NONE);
+        assert_int_equal(tsm_entry_decode(p, len, &entry, NULL), TSM_OK);
+        assert_int_equal(entry.id.watched, i % 2);
+        assert_int_equal(tsm_entry_points(&entry, NULL, &back, NULL), TSM_OK);
+        assert_int_equal(back.fit, i / 2);
+        p[3] |= 3 << 2;
+        assert_int_equal(tsm_entry_decode(p, len, &entry, NULL), TSM_ECORRUPT);
+        tsm_free(p);
+    }
+    tsm_entry_encoder_free(e);
+    tsm_points_release(&points);
+    tsm_points_release(&back);
+}
+
 /* Else the log would hold more points between two flushes than a start can replay in time. */
 static void packed_points_count_for_more_than_their_bytes(void **state)
 {
@@ -383,6 +408,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_batch_comes_back),
+        cmocka_unit_test(a_batch_keeps_its_fit_beside_its_guard),
         cmocka_unit_test(packed_points_count_for_more_than_their_bytes),
         cmocka_unit_test(a_batch_without_a_time_is_read),
         cmocka_unit_test(a_change_comes_back),

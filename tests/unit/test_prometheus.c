@@ -35,6 +35,15 @@ static void sample(struct tsm_buf *series, double v, int64_t ms)
     tsm_buf_release(&b);
 }
 
+static double stale(void)
+{
+    double v;
+    memcpy(&v, &(uint64_t){0x7ff0000000000002}, sizeof v);
+    return v;
+}
+
+#define KEY "http\\ requests,__name__=http\\ requests,code=200,path=/a\\ b\\,c\\=d"
+
 static void writes(void **state)
 {
     (void)state;
@@ -45,8 +54,9 @@ static void writes(void **state)
     label(&series, "path", "/a b,c=d");
     sample(&series, 1.5, 1600000000123);
     sample(&series, NAN, 1600000001000);
-    sample(&series, INFINITY, 1600000001000);
-    sample(&series, -INFINITY, 1600000001000);
+    sample(&series, INFINITY, 1600000002000);
+    sample(&series, -INFINITY, 1600000003000);
+    sample(&series, stale(), 1600000004000);
     sample(&series, -2, -1);
     tsm_pb_put_bytes(&request, 1, tsm_buf_view(&series));
     tsm_buf_reset(&series);
@@ -59,26 +69,27 @@ static void writes(void **state)
     struct tsm_err err = {0};
     assert_int_equal(
         tsm_prometheus_write(TSM_PROMETHEUS_1, tsm_buf_view(&request), &points, &dropped, &err), 0);
-    assert_int_equal(dropped.not_finite, 3);
-    assert_int_equal(points.n, 3);
+    assert_int_equal(dropped.not_finite, 4);
+    assert_int_equal(points.n, 7);
     struct tsm_buf lines = {0};
     for (size_t i = 0; i < points.n; i++) {
         assert_true(points.points[i].hash == tsm_hash(points.points[i].raw_key));
         tsm_line_point(&lines, &points.points[i], points.fields);
         tsm_buf_byte(&lines, '\n');
     }
-    assert_string_equal(
-        tsm_buf_cstr(&lines),
-        "http\\ requests,__name__=http\\ requests,code=200,path=/a\\ b\\,c\\=d value=1.5 "
-        "1600000000123000000\n"
-        "http\\ requests,__name__=http\\ requests,code=200,path=/a\\ b\\,c\\=d value=-2 -1000000\n"
-        "prom_metric_not_specified,job=x value=7 5000000\n");
+    assert_string_equal(tsm_buf_cstr(&lines),
+                        KEY " value=1.5 1600000000123000000\n" KEY
+                            " __marker__=\"NaN\" 1600000001000000000\n" KEY
+                            " __marker__=\"+Inf\" 1600000002000000000\n" KEY
+                            " __marker__=\"-Inf\" 1600000003000000000\n" KEY
+                            " __marker__=\"stale\" 1600000004000000000\n" KEY " value=-2 -1000000\n"
+                            "prom_metric_not_specified,job=x value=7 5000000\n");
     for (size_t cut = 1; cut < request.len;
          cut++) { /* whatever is left of it: no crash, and never more points */
         tsm_points_reset(&points);
         (void)tsm_prometheus_write(TSM_PROMETHEUS_1, tsm_str((char *)request.data, cut), &points,
                                    &dropped, &err);
-        assert_true(points.n <= 3);
+        assert_true(points.n <= 7);
     }
     tsm_buf_release(&lines);
     tsm_points_release(&points);
@@ -192,6 +203,7 @@ static void writes_2(void **state)
     assert_string_equal(tsm_buf_cstr(&lines), "up,__name__=up,job=a\\ b value=1 1000000\n"
                                               "up,__name__=up value=2 2000000\n"
                                               "up,__name__=up value=3 3000000\n"
+                                              "up,__name__=up __marker__=\"NaN\" 4000000\n"
                                               "job,__name__=job value=13 13000000\n");
     assert_int_equal(dropped.not_finite, 1);
     assert_int_equal(dropped.histograms, 1);
@@ -236,14 +248,16 @@ static void questions(void **state)
     tsm_pb_put_varint(&query, 2, (uint64_t)INT64_MAX);
     tsm_pb_put_bytes(&request, 1, tsm_buf_view(&query));
     assert_int_equal(tsm_prometheus_read(request.data, request.len, &text, &err), 0);
-    assert_string_equal(
-        tsm_buf_cstr(&text),
-        "SELECT \"value\" FROM \"up \\\"x\\\"\" WHERE time >= 1000000000 AND time <= "
-        "2000000000 AND job::tag != 'it\\'s' "
-        "AND path::tag =~ /^(?:\\/a|b)$/ AND q::tag !~ /^(?:)$/ GROUP BY *; "
-        "SELECT \"value\" FROM /^(?:a.*)$/ WHERE time >= 0 AND time <= 0 GROUP BY *; "
-        "SELECT \"value\" FROM /.*/ WHERE time >= 0 AND time <= 9223372036854775806 AND "
-        "__name__::tag != 'a' GROUP BY *");
+    assert_string_equal(tsm_buf_cstr(&text),
+                        "SELECT \"value\", __marker__::string FROM \"up \\\"x\\\"\" WHERE time >= "
+                        "1000000000 AND time <= "
+                        "2000000000 AND job::tag != 'it\\'s' "
+                        "AND path::tag =~ /^(?:\\/a|b)$/ AND q::tag !~ /^(?:)$/ GROUP BY *; "
+                        "SELECT \"value\", __marker__::string FROM /^(?:a.*)$/ WHERE time >= 0 AND "
+                        "time <= 0 GROUP BY *; "
+                        "SELECT \"value\", __marker__::string FROM /.*/ WHERE time >= 0 AND time "
+                        "<= 9223372036854775806 AND "
+                        "__name__::tag != 'a' GROUP BY *");
     tsm_buf_reset(&query);
     matcher(&query, 4, "a", "b");
     tsm_buf_reset(&request);
@@ -262,15 +276,18 @@ static void answers(void **state)
     struct tsm_sink *s = tsm_prometheus_answer_sink(a);
     struct tsm_tag tags[] = {{TSM_STR("a"), TSM_STR("1")}, {TSM_STR("b"), TSM_STR("")}};
     struct tsm_column_head columns[] = {{TSM_STR("time"), TSM_ROLE_TIME},
-                                        {TSM_STR("value"), TSM_ROLE_FIELD}};
+                                        {TSM_STR("value"), TSM_ROLE_FIELD},
+                                        {TSM_STR("__marker__"), TSM_ROLE_FIELD}};
     struct tsm_series_head head = {
-        .name = TSM_STR("m"), .tags = tags, .ntags = 2, .columns = columns, .ncolumns = 2};
-    int64_t t[] = {1000000, 2999999, -1};
-    double v[] = {0.5, 1, 2};
-    uint8_t nulls[] = {0, 1, 0};
+        .name = TSM_STR("m"), .tags = tags, .ntags = 2, .columns = columns, .ncolumns = 3};
+    int64_t t[] = {1000000, 2999999, -1, 5000000};
+    double v[] = {0.5, 1, 2, 0};
+    uint8_t nulls[] = {0, 1, 0, 1}, unmarked[] = {1, 0, 0, 0};
+    struct tsm_str markers[] = {TSM_STR(""), TSM_STR("other"), TSM_STR("NaN"), TSM_STR("stale")};
     struct tsm_cells cells[] = {{.type = TSM_TIME, .v.i = t},
-                                {.type = TSM_FLOAT, .v.f = v, .nulls = nulls}};
-    struct tsm_rows rows = {3, cells};
+                                {.type = TSM_FLOAT, .v.f = v, .nulls = nulls},
+                                {.type = TSM_STRING, .v.s = markers, .nulls = unmarked}};
+    struct tsm_rows rows = {4, cells};
     assert_int_equal(tsm_sink_statement_begin(s, 0, NULL), 0);
     assert_int_equal(tsm_sink_series_begin(s, &head, NULL), 0);
     assert_int_equal(s->rows(s, &rows, NULL), 0);
@@ -284,6 +301,7 @@ static void answers(void **state)
     label(&series, "a", "1");
     sample(&series, 0.5, 1);
     sample(&series, 2, -1);
+    sample(&series, stale(), 5);
     tsm_pb_put_bytes(&result, 1, tsm_buf_view(&series));
     tsm_pb_put_bytes(&want, 1, tsm_buf_view(&result));
     assert_true(tsm_str_eq(tsm_buf_view(&got), tsm_buf_view(&want)));

@@ -10,8 +10,10 @@
 #include "cluster/sharding/type_change.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/time.h"
 #include "cluster/sharding/type_answers.h"
+#include "format/number_fit.h"
 #include "meta/succession.h"
 #include "store/memory/memtable.h"
 #include "base/banned.h"
@@ -221,7 +223,7 @@ static int check_copies(const struct tsm_type_check *c, struct tsm_err *err)
 
 /* ---- a write --------------------------------------------------------------------------------- */
 
-/* The first field of a point that has another type than is wanted; NULL: none. */
+/* The first field of a point that does not fit the wanted type; NULL: none. */
 static const struct tsm_field *find_conflict(const struct held *h, const struct tsm_point *p,
                                              enum tsm_type *known)
 {
@@ -229,14 +231,17 @@ static const struct tsm_field *find_conflict(const struct held *h, const struct 
     const uint32_t *of = h->check.fields.of;
     for (uint32_t k = p->first_field; k < p->first_field + p->nfields && of[k]; k++) {
         uint8_t type = h->check.wanted[of[k] - 1];
-        if (type == fields[k].type && h->check.rivals[of[k] - 1].n) {
+        struct tsm_field fitted = fields[k];
+        bool fits = type == TSM_TYPE_FREE || tsm_field_fit(&fitted, type, h->write->fit);
+        if (type == fitted.type && h->check.rivals[of[k] - 1].n) {
             struct tsm_type_span at = h->check.fields.items[of[k] - 1].span;
             at.tmin = at.tmax = p->time == TSM_TIME_OPEN ? tsm_node_time(h->write->node).now
                                                          : p->time;
             at.type = type;
             type = tsm_types_other(h->check.rivals[of[k] - 1], &at);
+            fits = type == TSM_TYPE_FREE || type == fitted.type;
         }
-        if (type != TSM_TYPE_FREE && type != fields[k].type) {
+        if (!fits) {
             *known = (enum tsm_type)type;
             return &fields[k];
         }
@@ -256,7 +261,20 @@ static void find_wanted(struct held *h)
         if (find_conflict(h, p, &known))
             continue;
         for (uint32_t k = p->first_field; k < p->first_field + p->nfields && c->fields.of[k]; k++)
-            c->wanted[c->fields.of[k] - 1] = (uint8_t)points->fields[k].type;
+            if (c->wanted[c->fields.of[k] - 1] == TSM_TYPE_FREE)
+                c->wanted[c->fields.of[k] - 1] = (uint8_t)points->fields[k].type;
+    }
+}
+
+/* This group may have no value of a field, so its engine would not know the type to convert to. */
+static void convert_numbers(const struct held *h, const struct tsm_point *p)
+{
+    const uint32_t *of = h->check.fields.of;
+    for (uint32_t k = p->first_field; k < p->first_field + p->nfields && of[k]; k++) {
+        uint8_t type = h->check.wanted[of[k] - 1];
+        bool fits = type == TSM_TYPE_FREE ||
+                    tsm_field_fit(&h->write->points->fields[k], type, h->write->fit);
+        TSM_ASSERT(fits);
     }
 }
 
@@ -269,8 +287,10 @@ static void mark_conflicts(const struct held *h)
     for (size_t i = 0; i < w->points->n; i++) {
         enum tsm_type known;
         const struct tsm_field *f = find_conflict(h, &w->points->points[i], &known);
-        if (!f)
+        if (!f) {
+            convert_numbers(h, &w->points->points[i]);
             continue;
+        }
         tsm_buf_reset(&cause);
         tsm_memtable_type_conflict(&cause, f, w->points->points[i].raw_key, known);
         if (!tsm_str_eq(last, tsm_buf_view(&cause)))

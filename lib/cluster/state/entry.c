@@ -18,6 +18,7 @@ enum {
     HEAD = 8,
     TIME = 8,
     DOUBT_SHIFT = 2,             /* in the byte of the limits */
+    FIT_SHIFT = 2,               /* in the byte of the guard */
     ID = 2 * TSM_VARINT_MAX + 8, /* at most */
     LZ4_RATIO = 255,             /* a block holds at most so many times its size */
     LZ4_SPEED = 8,               /* its acceleration: a little larger, and much faster */
@@ -119,7 +120,8 @@ uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, const struct tsm_raft_entr
                                          (int)e->points.len, bound, LZ4_SPEED);
     p = finish(p, STAMPED, TSM_ENTRY_BATCH, (size_t)(at - p) - HEAD, len);
     p[2] = (uint8_t)head->limited;
-    p[3] = head->id.watched ? TSM_GUARD_WATCHED : TSM_GUARD_NONE;
+    p[3] = (uint8_t)(head->fit << FIT_SHIFT |
+                     (head->id.watched ? TSM_GUARD_WATCHED : TSM_GUARD_NONE));
     return p;
 }
 
@@ -189,8 +191,8 @@ static bool has_guard(const uint8_t *p)
 
 enum tsm_entry_guard tsm_entry_guard(const uint8_t *p, size_t len)
 {
-    bool has = len >= HEAD && has_guard(p) && p[3] <= TSM_GUARD_VOID;
-    return has ? (enum tsm_entry_guard)p[3] : TSM_GUARD_NONE;
+    int guard = len >= HEAD && has_guard(p) ? p[3] & ((1 << FIT_SHIFT) - 1) : TSM_GUARD_NONE;
+    return guard <= TSM_GUARD_VOID ? (enum tsm_entry_guard)guard : TSM_GUARD_NONE;
 }
 
 bool tsm_entry_is_watch(const uint8_t *p, size_t len)
@@ -322,8 +324,11 @@ int tsm_entry_decode(const uint8_t *p, size_t len, struct tsm_raft_entry *entry,
     if (p[0] < TIMELESS || p[0] > STAMPED)
         return tsm_err_set(err, TSM_ECORRUPT, "entry of the log: unknown version %u", p[0]);
     int limited = p[2] & ((1 << DOUBT_SHIFT) - 1);
-    if ((p[0] == STAMPED && p[1] == TSM_ENTRY_BATCH ? limited > TSM_LIMITS_GIVEN : p[2]) ||
-        p[3] != tsm_entry_guard(p, len))
+    int fit = p[3] >> FIT_SHIFT;
+    if ((p[0] == STAMPED && p[1] == TSM_ENTRY_BATCH
+             ? limited > TSM_LIMITS_GIVEN || fit > TSM_FIT_ANY
+             : p[2] || fit) ||
+        p[3] != (fit << FIT_SHIFT | tsm_entry_guard(p, len)))
         return corrupt(err, "a bad head");
     size_t body = tsm_get_be32(p + 4);
     if (body > len - HEAD || len - HEAD - body >= TSM_ENTRY_ALIGN)
@@ -334,7 +339,8 @@ int tsm_entry_decode(const uint8_t *p, size_t len, struct tsm_raft_entry *entry,
     entry->kind = (enum tsm_entry_kind)p[1];
     entry->limited = (enum tsm_entry_limits)limited;
     entry->doubt = tsm_entry_doubt(p, len);
-    entry->id.watched = p[3] != TSM_GUARD_NONE;
+    entry->fit = (enum tsm_fit)fit;
+    entry->id.watched = tsm_entry_guard(p, len) != TSM_GUARD_NONE;
     if (p[0] == STAMPED && entry->kind != TSM_ENTRY_BATCH && entry->kind != TSM_ENTRY_CHANGE)
         return corrupt(err, "a time where none belongs");
     switch (p[1]) {
@@ -370,6 +376,7 @@ int tsm_entry_points(const struct tsm_raft_entry *entry, struct tsm_buf *unpacke
     if (unpacked)
         unpacked->len = entry->size;
     out->open_unit = entry->unit;
+    out->fit = entry->fit;
     int rc = entry->packs ? tsm_batch_unpack(entry->packed, p, out, err)
                           : tsm_batch_decode(p, entry->size, out, err);
     return rc == TSM_OK ? rc : tsm_err_wrap(err, rc, "entry of the log");

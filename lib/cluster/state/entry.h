@@ -6,7 +6,8 @@
  *   byte      kind
  *   byte      of a batch, from level 3 on: enum tsm_entry_limits; else 0. From level 7 on, its
  *             upper six bits may be n > 0: the time may be up to 2^n ns earlier than the batch says
- *   byte      of a batch or a change, from level 5 on: enum tsm_entry_guard; else 0
+ *   byte      of a batch or a change, from level 5 on: enum tsm_entry_guard; else 0. From level 8
+ *             on, a batch has enum tsm_fit in the upper six bits
  *   4 bytes   length of what follows, big-endian; behind it zeros up to a multiple of 8
  *
  *   batch     8 bytes, big-endian: when it was taken in
@@ -72,9 +73,10 @@ enum tsm_entry_limits { TSM_LIMITS_NONE, TSM_LIMITS_OF_POLICY, TSM_LIMITS_GIVEN 
 
 struct tsm_raft_entry {
     enum tsm_entry_kind kind;
-    int64_t now;   /* of a batch: when it was taken in, by which points expire; 0: not known */
-    int64_t doubt; /* of a batch: the time may be so much earlier */
-    int64_t unit;  /* open_unit of its points */
+    int64_t now;      /* of a batch: when it was taken in, by which points expire; 0: not known */
+    int64_t doubt;    /* of a batch: the time may be so much earlier */
+    int64_t unit;     /* open_unit of its points */
+    enum tsm_fit fit; /* of its points */
     struct tsm_str db, rp;
     struct tsm_str packed; /* the points */
     size_t size;           /* of the points, unpacked */
@@ -97,7 +99,7 @@ struct tsm_entry_encoder *tsm_entry_encoder_new(void);
 void tsm_entry_encoder_free(struct tsm_entry_encoder *e);
 
 /* The points [from, to) as an entry, at bytes of tsm_alloc(). head has the rest: now, id, map, db,
- * rp, limited, packs. */
+ * rp, limited, fit, packs. */
 uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, const struct tsm_raft_entry *head,
                          const struct tsm_points *points, size_t from, size_t to, size_t *len);
 uint8_t *tsm_entry_change(const struct tsm_change *c, size_t *len);

@@ -19,6 +19,7 @@ struct tsm_clock_reading tsm_node_time(void *node);
 struct tsm_write {
     struct tsm_data_node *node;
     enum tsm_entry_limits limited;
+    enum tsm_fit fit; /* that of its points, if the group's level allows it */
     struct tsm_write_id id;
     struct tsm_map_version map;
     struct tsm_str db, rp;

@@ -14,6 +14,7 @@
 #include "base/num.h"
 #include "base/sort.h"
 #include "format/line_fit.h"
+#include "format/number_fit.h"
 #include "format/reason.h"
 #include "query/context/admission.h"
 #include "query/exec/exec.h"
@@ -62,23 +63,6 @@ struct into {
 
 /* ---- to the backend -------------------------------------------------------------------------- */
 
-/* Converts a number, if the other type has exactly that value. */
-static bool convert(struct tsm_field *f, enum tsm_type to)
-{
-    const union tsm_value v = f->value;
-    if (f->type == TSM_FLOAT ? v.f != trunc(v.f) || fabs(v.f) > 0x1p64
-                             : f->type != TSM_INTEGER && f->type != TSM_UNSIGNED)
-        return false;
-    __int128 n = f->type == TSM_FLOAT     ? (__int128)v.f
-                 : f->type == TSM_INTEGER ? (__int128)v.i
-                                          : v.u;
-    f->type = to;
-    if (to == TSM_FLOAT)
-        return (__int128)(f->value.f = (double)n) == n;
-    f->value.u = (uint64_t)n;
-    return to == TSM_INTEGER ? f->value.i == n : f->value.u == n;
-}
-
 /* The backend may call note_conflict() on another thread, so that only writes to `fits`. */
 struct fitting {
     const struct tsm_points *points;
@@ -98,7 +82,7 @@ static void note_conflict(void *fitting, uint32_t line, struct tsm_str text, con
         struct tsm_field f = k->points->fields[p->first_field + i];
         struct fit *fit = &k->fits[p->first_field + i];
         enum tsm_type to = tsm_reason_known_number(cause, f.name);
-        if (to != TSM_NONE && to != f.type && !fit->done && convert(&f, to)) {
+        if (to != TSM_NONE && to != f.type && !fit->done && tsm_field_fit(&f, to, TSM_FIT_ANY)) {
             *fit = (struct fit){.type = (uint8_t)to, .due = true};
             return;
         }
@@ -115,7 +99,7 @@ static void keep_converted(struct tsm_points *points, struct fit *fits)
         for (uint32_t i = p->first_field; i < p->first_field + p->nfields; i++) {
             if (!fits[i].due)
                 continue;
-            again = convert(&points->fields[i], fits[i].type);
+            again = tsm_field_fit(&points->fields[i], fits[i].type, TSM_FIT_ANY);
             fits[i] = (struct fit){.done = true};
         }
         if (again)

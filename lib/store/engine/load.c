@@ -403,6 +403,7 @@ static int write_points(struct load *l, struct batch *b, size_t from, size_t to,
     if (from) /* An empty batch has no array. */
         part.points += from;
     part.n = to - from;
+    part.fit = TSM_FIT_SIGN;
     for (size_t i = 0; i < part.n && l->statements; i++)
         add_reject(b, part.points[i].line, part.points[i].text,
                    "a point between \"# DDL\" and \"# DML\"");

@@ -16,6 +16,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/map.h"
+#include "format/number_fit.h"
 #include "format/reason.h"
 #include "store/memory/memtable_prefetch.h"
 #include "base/banned.h"
@@ -407,30 +408,48 @@ static uint32_t first_of_name(struct tsm_memtable *m, const struct tsm_field *fi
     return k;
 }
 
+/* A point that is being written. */
+struct arrival {
+    const struct tsm_memtable_shard *shard;
+    struct tsm_field *fields;
+    enum tsm_fit fit;
+    struct tsm_memtable_counts *counts;
+    struct tsm_buf *cause;
+};
+
+/* For a field with another type than the known one. A doubted type is reviewed before it changes a
+ * number. False: the cause was appended. */
+static bool convert(const struct arrival *a, struct tsm_str key, struct tsm_field *f,
+                    enum tsm_type known)
+{
+    bool fits = !a->shard->doubted && tsm_field_fit(f, known, a->fit);
+    if (!fits)
+        tsm_memtable_type_conflict(a->cause, f, key, known);
+    return fits;
+}
+
 /* Whether a field may be added to a series that does not have it in this shard yet. same: the first
  * field of the point with that name, whose type counts, too. */
-static bool check_new_field(const struct tsm_memtable_shard *shard, struct tsm_str key,
-                            const struct tsm_field *same, const struct tsm_field *f,
-                            struct tsm_buf *cause)
+static bool check_new_field(const struct arrival *a, struct tsm_str key,
+                            const struct tsm_field *same, struct tsm_field *f)
 {
     if (key.n + 4 + f->name.n > TSM_KEY_MAX) {
-        tsm_buf_printf(cause, "max key length exceeded: %zu > %d", key.n + 4 + f->name.n,
+        tsm_buf_printf(a->cause, "max key length exceeded: %zu > %d", key.n + 4 + f->name.n,
                        TSM_KEY_MAX);
         return false;
     }
-    const struct tsm_field_def *def = tsm_field_types_find(shard->types,
+    const struct tsm_field_def *def = tsm_field_types_find(a->shard->types,
                                                            tsm_series_measurement(key), f->name);
     enum tsm_type known = def ? def->type : same->type;
-    if (known != f->type)
-        tsm_memtable_type_conflict(cause, f, key, known);
-    return known == f->type;
+    return known == f->type || convert(a, key, f, known);
 }
 
 /* Finds the column of each field of p, or what is wrong with it. False: the cause was appended. */
-static bool resolve(struct tsm_memtable *m, struct tsm_mem_series *s,
-                    const struct tsm_memtable_shard *shard, const struct tsm_field *fields,
-                    uint32_t n, struct tsm_buf *cause)
+static bool resolve(struct tsm_memtable *m, struct tsm_mem_series *s, const struct arrival *a,
+                    uint32_t n)
 {
+    struct tsm_field *fields = a->fields;
+    struct tsm_buf *cause = a->cause;
     struct tsm_slice *sl = &s->slice;
     struct tsm_str key = tsm_mem_series_key(s);
     uint32_t expected = 0, usable = 0;
@@ -438,7 +457,7 @@ static bool resolve(struct tsm_memtable *m, struct tsm_mem_series *s,
         tsm_finder_release(&m->point);
     m->npoint = 0;
     for (uint32_t i = 0; i < n; i++) {
-        const struct tsm_field *f = &fields[i];
+        struct tsm_field *f = &fields[i];
         uint32_t column = find_column(m, sl, f->name, expected);
         m->resolved[i] = column;
         if (f->type == TSM_FLOAT && !isfinite(f->value.f)) {
@@ -449,16 +468,14 @@ static bool resolve(struct tsm_memtable *m, struct tsm_mem_series *s,
         if (__builtin_expect(column != TSM_NO_COLUMN, 1)) {
             expected = column + 1;
             enum tsm_type known = sl->columns[column].field->type;
-            if (__builtin_expect(known != f->type, 0)) {
-                tsm_memtable_type_conflict(cause, f, key, known);
+            if (__builtin_expect(known != f->type, 0) && !convert(a, key, f, known))
                 return false;
-            }
         } else if (tsm_str_eq(f->name, TSM_STR("time"))) {
             usable--;
         } else {
             uint32_t first = first_of_name(m, fields, i);
             m->resolved[i] = first < i ? SAME_AS + first : (uint32_t)NEW_COLUMN;
-            if (!check_new_field(shard, key, &fields[first], f, cause))
+            if (!check_new_field(a, key, &fields[first], f))
                 return false;
         }
     }
@@ -641,11 +658,11 @@ static bool stage_point(struct tsm_memtable *m, struct tsm_mem_series *s, uint32
 }
 
 /* model: m->resolved is that of its point. False: the cause was appended. */
-static bool write_point(struct tsm_memtable *m, struct tsm_mem_series *s,
-                        const struct tsm_memtable_shard *shard, const struct tsm_point *p,
-                        const struct tsm_field *fields, struct model *model,
-                        struct tsm_memtable_counts *counts, struct tsm_buf *cause)
+static bool write_point(struct tsm_memtable *m, struct tsm_mem_series *s, const struct tsm_point *p,
+                        const struct arrival *a, struct model *model)
 {
+    const struct tsm_memtable_shard *shard = a->shard;
+    const struct tsm_field *fields = a->fields;
     const struct tsm_stage *stage = tsm_memtable_stage(m, s);
     if (!copy_columns(m, s, shard, model, fields, p->nfields) && s->slice.shard != shard->index)
         *model = (struct model){0};
@@ -653,12 +670,12 @@ static bool write_point(struct tsm_memtable *m, struct tsm_mem_series *s,
         tsm_memtable_open_slice(m, s, shard->index);
     TSM_GROW(m->resolved, p->nfields, m->capresolved);
     bool like = is_like(model, &s->slice, fields, p->nfields);
-    if (!like && !resolve(m, s, shard, fields, p->nfields, cause)) {
+    if (!like && !resolve(m, s, a, p->nfields)) {
         *model = (struct model){0};
         return false;
     }
     bool founds = s->slice.ncolumns == 0;
-    add_point(m, s, shard, p, fields, counts);
+    add_point(m, s, shard, p, fields, a->counts);
     if (!like)
         *model = model_of(m, &s->slice, fields, p->nfields);
     if (founds && model->slice) {
@@ -699,7 +716,7 @@ uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *bat
         prefetch_series(m, series, n, i);
     for (size_t i = 0; i < n; i++) {
         const struct tsm_point *p = &points[i];
-        const struct tsm_field *fields = &batch->fields[p->first_field];
+        struct tsm_field *fields = &batch->fields[p->first_field];
         struct tsm_buf cause = {0};
         prefetch_series(m, series, n, i + PREFETCH_LEAD);
         if (i + AHEAD < n)
@@ -713,7 +730,9 @@ uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *bat
         if (stage_point(m, series[i], shards[i]->index, p, fields, &staged)) {
             counts->points += p->nfields;
             counts->rows++;
-        } else if (!write_point(m, series[i], shards[i], p, fields, &model, counts, &cause)) {
+        } else if (!write_point(m, series[i], p,
+                                &(struct arrival){shards[i], fields, batch->fit, counts, &cause},
+                                &model)) {
             if (shards[i]->doubted)
                 counts->put_off = 1u << i;
             else

@@ -100,7 +100,8 @@ typedef void tsm_new_series_fn(void *ctx, struct tsm_str key);
 /*
  * Adds n points of batch, at most TSM_MEMTABLE_GROUP. shards[i] is the shard of points[i]; NULL:
  * the point is left out. A point is added as a whole, or goes to reject() with InfluxDB's message.
- * Bit i of the result: points[i] was added.
+ * Numbers are converted in the batch, as its `fit` allows. Bit i of the result: points[i] was
+ * added.
  */
 uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *batch,
                             const struct tsm_point *points,

@@ -75,19 +75,40 @@ def write_wide(w, rng):
 
 @operation(POINTS, sites=SERVERS)
 def write_in_other_protocols(w, rng):
-    """OpenTelemetry with two deltas of one time, and Prometheus with a stale marker."""
+    """OpenTelemetry with two deltas of one time, and a young counter, and Prometheus with a NaN."""
     key, n = some_key(w, rng), rng.randrange(99)
     if (ms := key.time // 10**6) <= 0:  # OpenTelemetry has no such times
         return False
-    deltas = [m.number_point(v, ms * 10**6, {"host": "a"}) for v in (n, 1)]
+    t = ms * 10**6
+    deltas = [m.number_point(v, t, {"host": "a"}) for v in (n, 1.5)]
+    young = [m.number_point(n, t + 1, {"host": "b"}) + m.fixed(2, t)]
+    metrics = m.metric("otel", m.SUM, deltas, m.DELTA)
+    metrics += m.metric("otel", m.SUM, young, m.CUMULATIVE + m.MONOTONIC)
     samples = [({"__name__": "prom", "host": "a"}, m.sample(n + 0.5, ms) + m.sample("nan", ms + 1))]
     for body, path, kind, status in (
-        (m.export(m.metric("otel", m.SUM, deltas, m.DELTA)), "/v1/metrics", m.FIRST, 200),
+        (m.export(metrics), "/v1/metrics", m.FIRST, 200),
         (m.snappy(m.message(m.SECOND, samples)), "/api/v1/prom/write", m.SECOND, 204),
     ):
         http_write(w.site.next_node().port, *key[:2], body, path, {"Content-Type": kind}, status)
-    for line in f"otel,host=a gauge={n + 1}i", f"prom,__name__=prom,host=a value={n}.5":
-        w.model.points |= parse(f"{line} {ms * 10**6}", key.db, key.rp)
+    lines = (
+        f"otel,host=a gauge={n + 1}.5 {t}",
+        f"otel,host=b counter=0,start_time_unix_nano={t}i {t}",
+        f"otel,host=b counter={n},start_time_unix_nano={t}i {t + 1}",
+        f"prom,__name__=prom,host=a value={n}.5 {t}",
+        f'prom,__name__=prom,host=a __marker__="NaN" {t + 10**6}',
+    )
+    w.model.points |= parse("\n".join(lines), key.db, key.rp)
+    return True
+
+
+@operation(POINTS, sites=SERVERS)
+def write_other_signs(w, rng):
+    """Integers take the sign that their field has."""
+    key, n = some_key(w, rng), rng.randrange(99)
+    name = f"signs{rng.randrange(10**9)},host=a"  # so no earlier step has given it a type
+    store(w, key.db, key.rp, f"{name} i=-1i,u=1u {key.time}\n")
+    w.site.write(key.db, key.rp, f"{name} i={n}u,u={n}i {key.time}\n")
+    w.model.points |= parse(f"{name} i={n}i,u={n}u {key.time}", key.db, key.rp)
     return True
 
 
