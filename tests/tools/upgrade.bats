@@ -79,12 +79,21 @@ write_on() {
     return 1
 }
 
+# export_gauge MEMBER VALUE: OpenTelemetry's whole value at the time VALUE is stored.
+export_gauge() {
+    local point='{"timeUnixNano": '$2', "asInt": '$2'}'
+    local metric='{"name": "otel", "gauge": {"dataPoints": ['$point']}}'
+    [ "$(curl -sSf --retry 9 "$(url "$1")/v1/metrics?db=x" -H 'Content-Type: application/json' \
+        -d '{"resourceMetrics": [{"scopeMetrics": [{"metrics": ['"$metric"']}]}]}')" = '{}' ]
+}
+
 @test "a group of the last release with dense and evicted files is upgraded under load" {
     progress() { rm -f progress && wait_until test -e progress; }
     old_group
     [[ $(head -qc 4 pool/x/*/*/*.tsm) =~ ^(TSMD)+$ ]] # a flush may have split the load
     PATH=$old:$PATH start_proxy 3 --cluster "$(url 1),$(url 2)"
     wait_until curl -sf "$(url 3)/health"
+    retry tsm-ingest -q -H "$(url 0)" -b x <<<'otel gauge=8i 8' # as that release stores it
     write_on 3>&- &
     pids[4]=$!
     for n in 1 0 2; do
@@ -93,8 +102,11 @@ write_on() {
         stop "$n"
         spawn_member $n
         wait_until status_is $n 0
+        export_gauge $n $((1 << n))
     done
     for n in 0 1 2; do wait_until has_metric $n 'tsmkit_raft_level 8'; done
+    export_gauge 0 16
+    [ "$(tsm-query -H "$(url 1)" -b x -f line 'SELECT sum(gauge) FROM otel')" = 'otel sum=31i 0' ]
     progress
     touch enough
     wait "${pids[4]}"
