@@ -634,6 +634,13 @@ static void hand_to_service(struct tsm_request *r, struct tsm_str database, stru
                               .has_room = tsm_call(r)->has_room,
                               .spares = tsm_call(r)->api->spares};
     to.id = tsm_call_write_id(r);
+    /* Its sender has repeated it elsewhere. After a move no group would recognise this copy, and it
+     * would replace newer values. */
+    if (to.id.sender && tsm_request_is_given_up(r)) {
+        tsm_points_release(points);
+        written(r, &(struct tsm_write_result){.code = TSM_EBUSY, .message = "the client has left"});
+        return;
+    }
     if (tsm_call(r)->opt->dialect == TSM_DIALECT_1_12 && !to.ignore_limits)
         tsm_points_limit_strings(points, withhold, r);
     static const struct tsm_write_result done,

@@ -196,8 +196,7 @@ bool tsm_request_ends_with_client(const struct tsm_request *r)
 
 /* ---- the head: who asks ---------------------------------------------------------------------- */
 
-/* Whether the connection was closed to make room, or by a client that cancels in that way. */
-static bool is_given_up(const struct tsm_request *r)
+bool tsm_request_is_given_up(const struct tsm_request *r)
 {
     pthread_mutex_lock(&r->server->mutex);
     bool gone = r->client_gone;
@@ -209,7 +208,7 @@ static bool is_given_up(const struct tsm_request *r)
 static void log_in(struct tsm_request *r)
 {
     tsm_account_enter(&r->account);
-    if (is_given_up(r) || r->app->check(r, NULL) != TSM_OK)
+    if (tsm_request_is_given_up(r) || r->app->check(r, NULL) != TSM_OK)
         tsm_request_busy(r, "the login was not looked at");
     else
         (void)r->app->log_in(r, NULL);

@@ -178,6 +178,8 @@ void tsm_request_leave(struct tsm_request *r);
 /* Whether the client cancels even a change by closing its connection, as our own programs do.
  * Others close because they do not care for the answer. */
 bool tsm_request_ends_with_client(const struct tsm_request *r);
+/* Whether the connection was closed to make room, or by a client that cancels in that way. */
+bool tsm_request_is_given_up(const struct tsm_request *r);
 /* From now on the application's end(r) is called when the client closes its connection. */
 void tsm_request_watch(struct tsm_request *r);
 void tsm_request_unwatch(struct tsm_request *r); /* may be called without a watch before */

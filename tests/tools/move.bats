@@ -676,3 +676,18 @@ crowd_passes() {
     kill -CONT "${pids[0]}"
     crowd_passes "$before"
 }
+
+@test "a write that its sender gave up at a frozen proxy does not return after a move" {
+    two_groups
+    put 204 2 id=7.1.1 'm v=0 1'
+    kill -STOP "${pids[2]}"
+    run -28 curl -s -m 1 "$(url 2)/write?db=x&precision=s&id=7.2.2" -d 'm v=1 1' \
+        -H 'X-Tsm-On-Close: cancel'
+    put 204 0 id=7.2.2 'm v=1 1'
+    put 204 0 '' 'm v=2 1'
+    cluster move x.m 1
+    kill -CONT "${pids[2]}"
+    retry put 204 2 id=7.3.3 'm v=3 3'
+    sleep 1
+    holds 2 m '2 3'
+}
