@@ -6,7 +6,7 @@
 #include "query/context/process_stats.h"
 #include "base/banned.h"
 
-enum { TAGS = 5, COLUMNS = 3 };
+enum { TAGS = 5, COLUMNS = 3, QUEUE_COLUMNS = 4 };
 
 /* ---- Prometheus ------------------------------------------------------------------------------ */
 
@@ -30,20 +30,22 @@ static const char *labels_of(const struct tsm_subscription_state *sub, size_t de
 static void print_subscriptions(const struct tsm_subscribers_state *st, struct tsm_arena *a,
                                 struct tsm_metric_sink *out)
 {
-    struct tsm_metric *cells = tsm_arena_calloc(a, (st->n + 1) * COLUMNS * sizeof *cells);
+    struct tsm_metric *cells = tsm_arena_calloc(a, (st->n + 1) * QUEUE_COLUMNS * sizeof *cells);
     const char **labels = tsm_arena_calloc(a, (st->n + 1) * sizeof *labels);
     for (size_t i = 0; i < st->n; i++) {
         const struct tsm_subscription_state *sub = &st->subscriptions[i];
-        const struct tsm_metric row[COLUMNS] = {
+        const struct tsm_metric row[QUEUE_COLUMNS] = {
             {"queue_bytes", "of writes that wait", (double)sub->queue_bytes},
-            {"lost_writes_total", "that were refused or found no room", (double)sub->lost_writes},
+            {"lost_writes_total", "that were refused, found no room or fell into a gap",
+             (double)sub->lost_writes},
             {"lost_points_total", "in these writes", (double)sub->lost_points},
+            {"unlogged_queues", "whose last deliveries a kill would repeat", (double)sub->unlogged},
         };
-        memcpy(cells + i * COLUMNS, row, sizeof row);
+        memcpy(cells + i * QUEUE_COLUMNS, row, sizeof row);
         labels[i] = labels_of(sub, 0, a);
     }
     tsm_metrics_print(
-        out, (struct tsm_metrics){"tsmkit_subscriber_", "", labels, cells, st->n, COLUMNS});
+        out, (struct tsm_metrics){"tsmkit_subscriber_", "", labels, cells, st->n, QUEUE_COLUMNS});
 }
 
 static void print_destinations(const struct tsm_subscribers_state *st, struct tsm_arena *a,

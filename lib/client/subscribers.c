@@ -4,16 +4,15 @@
  * One mutex protects everything. A thread starts with the first write for its destination. It takes
  * writes out of the queue for a request, and puts them back in front if that is to be tried again.
  */
-#include "client/subscribers.h"
+#include "client/subscribers_impl.h"
 
 #include <inttypes.h>
 
 #include "base/account.h"
 #include "base/alloc.h"
-#include "base/job.h"
+#include "base/pack.h"
 #include "base/time.h"
 #include "base/url.h"
-#include "client/destination.h"
 #include "base/banned.h"
 
 #define FIRST_PAUSE (TSM_SEC / 4) /* after a failure; it doubles */
@@ -26,67 +25,6 @@
 #define BEHIND (TSM_SEC / 10) /* a write that has waited so long takes later ones along */
 
 enum { JOINED_BYTES = 256 << 10, JOINED_POINTS = 5000 };
-
-/* The queues of a subscription share it. */
-struct write {
-    size_t users, n;
-    uint64_t points;
-    int64_t came; /* monotonic, as all times here */
-    bool lost;    /* in some queue */
-    char bytes[];
-};
-
-struct item {
-    struct item *next;
-    struct write *write;
-    bool alone;     /* it is not joined with others */
-    bool refused[]; /* by each lane of the queue */
-};
-
-struct lane {
-    struct queue *queue;
-    struct tsm_destination destination; /* the thread's own */
-    struct tsm_destination_state state;
-    struct tsm_job thread;
-    bool busy;
-    int64_t pause, paused_until, shunned_until, complained;
-};
-
-struct queue {
-    struct feed *feed;
-    struct lane *lanes;
-    size_t nlanes, turn;
-    pthread_cond_t changed;
-    struct item *first, **end;
-    size_t bytes; /* also of items that are under way */
-    uint64_t lost_writes, lost_points, told;
-    int64_t complained;
-};
-
-/* A subscription. */
-struct feed {
-    struct feed *next;
-    struct tsm_subscribers *all;
-    struct tsm_arena arena;
-    struct tsm_str database, rp, name, mode;
-    uint64_t created;
-    bool is_default; /* its policy */
-    struct lane *lanes;
-    struct queue *queues;
-    size_t nlanes, nqueues, threads;
-    atomic_bool ended;
-    const char *why_ended;
-};
-
-struct tsm_subscribers {
-    struct tsm_subscribers_options opt;
-    pthread_mutex_t mutex;
-    pthread_cond_t changed;
-    struct feed *feeds, *ended; /* the second: until their threads are gone */
-    bool catching_up;
-    int64_t caught_up;
-    uint64_t points, lost_writes, start_failures;
-};
 
 /* ---- losses ---------------------------------------------------------------------------------- */
 
@@ -129,7 +67,7 @@ static void tell_losses(struct queue *q, const char *why)
 static void lose(struct queue *q, struct write *w, const char *why)
 {
     w->lost = true;
-    q->lost_writes++;
+    q->lost_writes += w->writes;
     q->lost_points += w->points;
     if (why && is_due(&q->complained))
         tell_losses(q, why);
@@ -141,8 +79,8 @@ static void leave_write(struct tsm_subscribers *s, struct write *w)
 {
     if (--w->users)
         return;
-    s->lost_writes += w->lost;
-    s->points += w->lost ? 0 : w->points;
+    s->lost_writes += w->lost ? w->writes : 0;
+    s->points += w->lost || w->left ? 0 : w->points;
     tsm_free(w);
 }
 
@@ -175,13 +113,25 @@ static void finish(struct queue *q, struct item *i)
     tsm_free(i);
 }
 
+static bool is_ours(const struct queue *q, const struct write *w)
+{
+    return !w->index || q->feed->all->leads;
+}
+
+/* An item of a feed that has ended. */
+static void give_up(struct queue *q, struct item *i)
+{
+    if (is_ours(q, i->write))
+        lose(q, i->write, NULL);
+    i->write->left = true;
+    finish(q, i);
+}
+
 /* Of a feed that has ended. The last request that comes back tells the log. */
 static void clear(struct queue *q)
 {
-    while (q->first) {
-        lose(q, q->first->write, NULL);
-        finish(q, take_out(q, &q->first));
-    }
+    while (q->first)
+        give_up(q, take_out(q, &q->first));
     if (!q->bytes && q->told < q->lost_writes)
         tell_losses(q, q->feed->why_ended);
 }
@@ -209,6 +159,8 @@ static struct item **find_item(struct lane *l, int64_t now)
         return NULL;
     while (*at && (*at)->refused[own])
         at = &(*at)->next;
+    if (*at && !is_ours(q, (*at)->write))
+        return NULL;
     for (size_t i = q->turn; *at && i != own; i = (i + 1) % q->nlanes)
         if (!(*at)->refused[i] && is_ready(&q->lanes[i], now))
             return NULL;
@@ -283,6 +235,7 @@ static void settle(struct lane *l, struct item *i, enum tsm_send_result delivery
     struct item **back = &q->first;
     l->state.up = delivery == TSM_DELIVERY_TAKEN;
     l->state.failures += !l->state.up;
+    q->moved |= delivery != TSM_DELIVERY_AWAY;
     for (struct item *next; i; i = next) {
         next = i->next;
         i->refused[l - q->lanes] = !joined && delivery == TSM_DELIVERY_REFUSED;
@@ -291,9 +244,11 @@ static void settle(struct lane *l, struct item *i, enum tsm_send_result delivery
             l->state.points += i->write->points;
             l->pause = l->shunned_until = 0;
             finish(q, i);
-        } else if (ended || (!joined && delivery == TSM_DELIVERY_SPOILT) ||
+        } else if (ended) {
+            give_up(q, i);
+        } else if ((!joined && delivery == TSM_DELIVERY_SPOILT) ||
                    !memchr(i->refused, 0, q->nlanes)) {
-            lose(q, i->write, ended ? NULL : why);
+            lose(q, i->write, why);
             finish(q, i);
         } else {
             put_in(q, back, i);
@@ -311,7 +266,7 @@ static struct item *take_joined(struct lane *l, struct item **at)
     uint64_t bytes = first->write->n, points = first->write->points;
     bool joins = !first->alone && tsm_monotonic() - first->write->came > BEHIND &&
                  !tsm_str_starts(l->state.url, TSM_STR("udp://"));
-    while (joins && *at && !(*at)->alone) {
+    while (joins && *at && !(*at)->alone && is_ours(l->queue, (*at)->write)) {
         bytes += (*at)->write->n;
         points += (*at)->write->points;
         if (bytes > JOINED_BYTES || points > JOINED_POINTS)
@@ -330,12 +285,12 @@ static void send_item(struct lane *l, struct item **at)
     struct item *i = take_joined(l, at);
     struct tsm_err err = {0};
     q->turn = (size_t)(l - q->lanes + 1) % q->nlanes;
-    l->busy = true;
+    l->busy = i;
     pthread_cond_broadcast(&q->changed);
     pthread_mutex_unlock(&s->mutex);
     enum tsm_send_result delivery = deliver(l, i, &err);
     pthread_mutex_lock(&s->mutex);
-    l->busy = false;
+    l->busy = nullptr;
     settle(l, i, delivery, err.msg);
     pthread_cond_broadcast(&q->changed);
 }
@@ -356,7 +311,8 @@ static void *run(void *lane)
         else if (at)
             send_item(l, at);
         else
-            tsm_cond_wait_for(&q->changed, &s->mutex, q->first ? LOOK : COMPLAIN);
+            tsm_cond_wait_for(&q->changed, &s->mutex,
+                              q->first && is_ours(q, q->first->write) ? LOOK : COMPLAIN);
     }
     clear(q);
     tsm_destination_release(&l->destination);
@@ -380,25 +336,67 @@ static bool start_threads(struct queue *q, struct tsm_err *err)
     return any;
 }
 
+/* The caller is its first user. */
+static struct write *new_write(uint64_t index, uint64_t writes, uint64_t points,
+                               struct tsm_str bytes)
+{
+    struct write *w = tsm_alloc(sizeof *w + bytes.n);
+    *w = (struct write){.users = 1,
+                        .n = bytes.n,
+                        .index = index,
+                        .writes = writes,
+                        .points = points,
+                        .came = tsm_monotonic()};
+    memcpy(w->bytes, bytes.p, bytes.n);
+    return w;
+}
+
+static void append(struct queue *q, struct write *w)
+{
+    struct item *i = tsm_calloc(1, sizeof *i + q->nlanes);
+    i->write = w;
+    w->users++;
+    q->bytes += cost(q, w);
+    put_in(q, q->end, i);
+}
+
+/* The leader may still deliver it, so it is not lost yet. */
+static void add_to_gap(struct queue *q, struct write *w)
+{
+    static_assert(offsetof(struct item, next) == 0);
+    if (!q->first || ((struct item *)q->end)->write->n) {
+        struct write *gap = new_write(0, 0, 0, TSM_STR(""));
+        gap->users = 0;
+        append(q, gap);
+    }
+    widen_gap(((struct item *)q->end)->write, w);
+    w->left = true;
+}
+
 static void add(struct queue *q, struct write *w)
 {
     struct tsm_err err;
-    if (!start_threads(q, &err)) {
+    bool fits = w->n && (!q->bytes || q->bytes + cost(q, w) <= q->feed->all->opt.memory);
+    q->last = w->index > q->last ? w->index : q->last;
+    if (!start_threads(q, &err))
         lose(q, w, err.msg);
-    } else if (q->bytes && q->bytes + cost(q, w) > q->feed->all->opt.memory) {
+    else if (fits)
+        append(q, w);
+    else if (is_ours(q, w))
         lose(q, w, "does not keep up, its queue is full");
-    } else {
-        struct item *i = tsm_calloc(1, sizeof *i + q->nlanes);
-        i->write = w;
-        w->users++;
-        q->bytes += cost(q, w);
-        put_in(q, q->end, i);
+    else
+        add_to_gap(q, w);
+    if (is_ours(q, w))
         pthread_cond_broadcast(&q->changed);
-    }
+}
+
+bool tsm_subscribers_exist(const struct tsm_subscribers *s)
+{
+    return s && atomic_load(&s->exist);
 }
 
 void tsm_subscribers_send(struct tsm_subscribers *s, struct tsm_str database, struct tsm_str rp,
-                          struct tsm_str write, uint64_t points)
+                          uint64_t index, struct tsm_str write, uint64_t points)
 {
     /* The memory outlives the request that is counted on this thread. */
     struct tsm_account *account = tsm_account_enter(NULL);
@@ -406,15 +404,62 @@ void tsm_subscribers_send(struct tsm_subscribers *s, struct tsm_str database, st
     for (struct feed *f = s->feeds; f && write.n; f = f->next) {
         if (!tsm_str_eq(f->database, database) || !(rp.n ? tsm_str_eq(f->rp, rp) : f->is_default))
             continue;
-        struct write *w = tsm_alloc(sizeof *w + write.n);
-        *w = (struct write){.users = 1, .n = write.n, .points = points, .came = tsm_monotonic()};
-        memcpy(w->bytes, write.p, write.n);
+        struct write *w = new_write(index, 1, points, write);
         for (size_t i = 0; i < f->nqueues; i++)
             add(&f->queues[i], w);
         leave_write(s, w);
     }
     pthread_mutex_unlock(&s->mutex);
     tsm_account_enter(account);
+}
+
+/* ---- among members --------------------------------------------------------------------------- */
+
+static void lose_gaps(struct queue *q)
+{
+    for (struct item **at = &q->first; *at;) {
+        if ((*at)->write->n) {
+            at = &(*at)->next;
+            continue;
+        }
+        lose(q, (*at)->write, nullptr);
+        finish(q, take_out(q, at));
+        q->moved = true;
+    }
+    if (q->told < q->lost_writes)
+        tell_losses(
+            q, "a gap, as not all waiting writes were kept across a restart or a change of leader");
+}
+
+void tsm_subscribers_lead(struct tsm_subscribers *s, bool leads)
+{
+    pthread_mutex_lock(&s->mutex);
+    for (struct queue *q = nullptr; leads && !s->leads && (q = next_queue(s, q));) {
+        lose_gaps(q);
+        pthread_cond_broadcast(&q->changed);
+    }
+    s->leads = leads;
+    pthread_mutex_unlock(&s->mutex);
+}
+
+void tsm_queue_forget(struct queue *q, uint64_t index)
+{
+    for (struct item **at = &q->first; *at;) {
+        struct write *w = (*at)->write;
+        if (!w->index || w->index > index) {
+            at = &(*at)->next;
+            continue;
+        }
+        w->left = true;
+        finish(q, take_out(q, at));
+    }
+}
+
+void tsm_queue_add(struct queue *q, const struct write *head, struct tsm_str bytes)
+{
+    struct write *w = new_write(head->index, head->writes, head->points, bytes);
+    add(q, w);
+    leave_write(q->feed->all, w);
 }
 
 /* ---- the subscriptions ----------------------------------------------------------------------- */
@@ -431,6 +476,19 @@ static void init_lane(struct lane *l, struct queue *q, struct tsm_str url)
     l->state.url = tsm_arena_str(&f->arena, tsm_buf_view(&shown));
     l->state.up = true;
     tsm_buf_release(&shown);
+}
+
+static void name_queue(struct queue *q)
+{
+    struct feed *f = q->feed;
+    struct tsm_buf key = {0};
+    tsm_pack_text(&key, f->database);
+    tsm_pack_text(&key, f->rp);
+    tsm_pack_text(&key, f->name);
+    tsm_pack_number(&key, f->created);
+    tsm_pack_number(&key, (uint64_t)(q - f->queues));
+    q->key = tsm_arena_str(&f->arena, tsm_buf_view(&key));
+    tsm_buf_release(&key);
 }
 
 static struct feed *new_feed(struct tsm_subscribers *s, struct tsm_str database, struct tsm_str rp,
@@ -453,6 +511,7 @@ static struct feed *new_feed(struct tsm_subscribers *s, struct tsm_str database,
         *q = (struct queue){
             .feed = f, .lanes = &f->lanes[i], .nlanes = any ? f->nlanes : 1, .end = &q->first};
         pthread_cond_init(&q->changed, NULL);
+        name_queue(q);
     }
     for (size_t i = 0; i < f->nlanes; i++)
         init_lane(&f->lanes[i], &f->queues[any ? 0 : i], sub->destinations[i]);
@@ -541,6 +600,7 @@ void tsm_subscribers_update(struct tsm_subscribers *s, const struct tsm_meta *m)
     *end = NULL;
     end_feeds(s, "it was dropped");
     s->feeds = feeds;
+    atomic_store(&s->exist, feeds != nullptr);
     sweep(s);
     pthread_mutex_unlock(&s->mutex);
     tsm_account_enter(account);
@@ -559,6 +619,7 @@ static struct tsm_subscription_state state_of(const struct feed *f, struct tsm_a
         .n = f->nlanes};
     for (size_t i = 0; i < f->nqueues; i++) {
         st.queue_bytes += f->queues[i].bytes;
+        st.unlogged += f->queues[i].moved || f->queues[i].done > f->queues[i].agreed;
         st.lost_writes += f->queues[i].lost_writes;
         st.lost_points += f->queues[i].lost_points;
     }
@@ -607,21 +668,28 @@ void tsm_subscribers_detach(struct tsm_subscribers *s)
 
 static bool has_writes(const struct tsm_subscribers *s)
 {
-    for (const struct feed *f = s->feeds; f; f = f->next)
-        for (size_t i = 0; i < f->nqueues; i++)
-            if (f->queues[i].bytes)
+    for (struct queue *q = nullptr; (q = next_queue(s, q));)
+        for (size_t k = 0; k <= q->nlanes; k++)
+            if (items_of(q, k) && is_ours(q, items_of(q, k)->write))
                 return true;
     return false;
+}
+
+void tsm_subscribers_drain(struct tsm_subscribers *s)
+{
+    int64_t end = tsm_monotonic() + LAST;
+    pthread_mutex_lock(&s->mutex);
+    while (has_writes(s) && tsm_monotonic() < end)
+        tsm_cond_wait_for(&s->changed, &s->mutex, LOOK);
+    pthread_mutex_unlock(&s->mutex);
 }
 
 void tsm_subscribers_free(struct tsm_subscribers *s)
 {
     if (!s)
         return;
-    int64_t end = tsm_monotonic() + LAST;
     pthread_mutex_lock(&s->mutex);
-    while (has_writes(s) && tsm_monotonic() < end)
-        tsm_cond_wait_for(&s->changed, &s->mutex, LOOK);
+    s->leads = false; /* the log has what waits */
     end_feeds(s, "shutting down");
     pthread_mutex_unlock(&s->mutex);
     for (struct feed *f; (f = s->ended);) {

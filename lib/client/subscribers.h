@@ -8,7 +8,10 @@
  * A write waits while nobody can be reached, and is sent again when its request got no answer. One
  * that does not fit the queue, or that is refused, is lost; this is logged and counted.
  *
- * Any thread may call these functions. Only the two that end it wait for a destination.
+ * A write with an index is in the queues of all members of a group. Only the one that leads sends
+ * it, or counts it as lost. The others keep it until its position has come.
+ *
+ * Any thread may call these functions. Only the three that end it wait for a destination.
  */
 #ifndef TSM_NET_SUBSCRIBERS_H
 #define TSM_NET_SUBSCRIBERS_H
@@ -33,17 +36,37 @@ struct tsm_subscribers_options {
 struct tsm_subscribers *tsm_subscribers_new(const struct tsm_subscribers_options *opt);
 /* When this returns, catch_up() has ended and is not called again. NULL is allowed. */
 void tsm_subscribers_detach(struct tsm_subscribers *s);
-/* Gives what is waiting two seconds to get out. NULL is allowed. */
+/* Gives what is waiting two seconds to get out. */
+void tsm_subscribers_drain(struct tsm_subscribers *s);
+/* NULL is allowed. */
 void tsm_subscribers_free(struct tsm_subscribers *s);
 
 /* These are the subscriptions from here on; the caller gives catalogs in their order. One that is
  * gone or was made again loses its queue, and starts no further request. */
 void tsm_subscribers_update(struct tsm_subscribers *s, const struct tsm_meta *m);
 
+/* Whether there is any subscription. Takes no lock. NULL is allowed. */
+bool tsm_subscribers_exist(const struct tsm_subscribers *s);
 /* Copies a write of so many points for the subscriptions of a policy; rp empty: the default one.
- * Its lines have times in nanoseconds. */
+ * Its lines have times in nanoseconds. index: in the log; 0: no other member has this write. */
 void tsm_subscribers_send(struct tsm_subscribers *s, struct tsm_str database, struct tsm_str rp,
-                          struct tsm_str write, uint64_t points);
+                          uint64_t index, struct tsm_str write, uint64_t points);
+
+/* ---- among members and across restarts; docs/format/raft-log.md has the bytes ---- */
+
+/* At first it does not. When it begins to, the gaps in its queues are logged and counted. */
+void tsm_subscribers_lead(struct tsm_subscribers *s, bool leads);
+/* Appends the positions that this member has reached, and that have not come back yet. */
+void tsm_subscribers_positions(struct tsm_subscribers *s, struct tsm_buf *out);
+/* Forgets the writes up to such positions. s may be NULL. Any bytes may be given: TSM_ECORRUPT. */
+[[nodiscard]] int tsm_subscribers_advance(struct tsm_subscribers *s, struct tsm_str positions,
+                                          struct tsm_err *err);
+/* Appends the waiting writes that have an index. Beyond 4 MiB they are only counted, as a gap. NULL
+ * is allowed. */
+void tsm_subscribers_save(struct tsm_subscribers *s, struct tsm_buf *out);
+/* Replaces the writes that have an index. Any bytes may be given: TSM_ECORRUPT. */
+[[nodiscard]] int tsm_subscribers_load(struct tsm_subscribers *s, struct tsm_str saved,
+                                       struct tsm_err *err);
 
 /* ---- figures; client/subscriber_figures.h prints them ---- */
 
@@ -56,6 +79,7 @@ struct tsm_destination_state {
 struct tsm_subscription_state {
     struct tsm_str database, rp, name, mode;
     uint64_t queue_bytes, lost_writes, lost_points; /* with ALL, summed over the destinations */
+    uint64_t unlogged;                              /* queues with a position that the log lacks */
     struct tsm_destination_state *destinations;
     size_t n;
 };

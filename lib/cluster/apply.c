@@ -165,7 +165,7 @@ static int write_in_window(struct tsm_data_node *n, const struct tsm_raft_entry 
                                err);
 }
 
-/* entry: with its time, doubt, id, map, database, policy, index and ours. */
+/* entry: with its time, doubt, id, map, database, policy, index, bytes and ours. */
 static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *entry,
                         const struct tsm_points *points, struct tsm_own *own, struct tsm_err *err)
 {
@@ -193,8 +193,8 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
         w.outcome.cause = tsm_buf_view(&w.cause);
         tsm_senders_add(n->senders, &entry->id, entry->now, &w.outcome);
     }
-    if (rc == TSM_OK && entry->ours.n && !entry->id.watched)
-        tsm_subscribers_send(n->subscribers, entry->db, entry->rp, entry->ours, points->n);
+    if (rc == TSM_OK && !entry->id.watched && tsm_subscribers_exist(n->subscribers))
+        tsm_node_subscriptions_written(n, entry, points->n, w.rejected);
     if (rc == TSM_OK && n->ingress)
         count_ingress(n, entry, &w);
     tsm_free(w.rejected);
@@ -214,7 +214,8 @@ static int apply_own(struct tsm_own *own, const struct tsm_raft_committed *c, st
                                    .db = w->db,
                                    .rp = w->rp,
                                    .index = c->index,
-                                   .ours = tsm_str((const char *)c->p, c->len)};
+                                   .bytes = tsm_str((const char *)c->p, c->len),
+                                   .ours = true};
     struct tsm_points part = *w->points;
     part.fit = w->fit;
     part.points += own->from;
@@ -441,7 +442,8 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
     if (rc != TSM_OK) /* before an entry of a newer release, its level has stopped this node */
         return reject_malformed(n, rc, err);
     entry.index = c->index;
-    entry.ours = tsm_str((const char *)c->p, c->ours ? c->len : 0);
+    entry.bytes = tsm_str((const char *)c->p, c->len);
+    entry.ours = c->ours;
     switch (entry.kind) {
     case TSM_ENTRY_BATCH:
         note_dirty(n);
@@ -459,6 +461,8 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
     case TSM_ENTRY_RUNS:
         note_dirty(n);
         return reject_malformed(n, tsm_node_runs_apply(n, entry.body, err), err);
+    case TSM_ENTRY_SENT:
+        return reject_malformed(n, tsm_subscribers_advance(n->subscribers, entry.body, err), err);
     default:
         if (n->guard && (rc = n->guard(n, &entry.change, err)) != TSM_OK)
             return rc;
@@ -615,6 +619,7 @@ int tsm_node_freeze(struct tsm_data_node *n, uint64_t index, struct tsm_node_flu
     f->level = atomic_load(&n->level);
     tsm_senders_encode(n->senders, &f->senders);
     tsm_node_runs_encode(n, &f->runs);
+    tsm_subscribers_save(n->subscribers, &f->unsent);
     return TSM_OK;
 }
 
@@ -650,6 +655,7 @@ void tsm_node_mark(struct tsm_data_node *n, struct tsm_taking *t)
     t->list.level = f->level;
     t->list.senders = tsm_arena_str(&t->list.arena, tsm_buf_view(&f->senders));
     t->list.runs = tsm_arena_str(&t->list.arena, tsm_buf_view(&f->runs));
+    t->list.unsent = tsm_arena_str(&t->list.arena, tsm_buf_view(&f->unsent));
     t->meta = tsm_meta_ref(f->meta);
     tsm_node_flush_release(&now);
 }

@@ -119,6 +119,8 @@ static int on_restore(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
         atomic_store(&n->stored, s.index);
         rc = tsm_files_restore(n->files, &s, !atomic_load(&n->complete_from), err);
     }
+    if (rc == TSM_OK)
+        rc = tsm_node_subscriptions_restore(n, s.unsent, err);
     tsm_snapshot_release(&s);
     return rc;
 }
@@ -196,6 +198,8 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
         rc = tsm_senders_decode(n->senders, s.senders, err);
     if (rc == TSM_OK)
         rc = tsm_node_runs_restore(n, s.runs, err);
+    if (rc == TSM_OK)
+        rc = tsm_node_subscriptions_restore(n, s.unsent, err);
     if (rc == TSM_OK && !checkpoint.n) /* else the log has no catalog */
         rc = tsm_folders_note_start(n->fs, n->dir, n->engine, 0, err);
     uint64_t level = s.level, index = s.index;
@@ -205,7 +209,6 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     if (rc != TSM_OK)
         return rc;
     tsm_node_set_level(n, level);
-    tsm_node_subscriptions_renew(n);
     tsm_taps_lose(n->taps); /* one may have begun meanwhile */
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
     atomic_store(&n->mixed, false);
@@ -441,6 +444,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->newer_catalog = tsm_legacy_log_exists(n->fs, dir);
     tsm_engine_set_starting(n->engine, true);
     tsm_node_watch_clock(n);
+    tsm_node_subscriptions_open(n, opt);
     int rc = find_transfer(n, err);
     if (rc == TSM_OK)
         rc = tsm_raft_open(&raft, &n->raft, err);
@@ -456,7 +460,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
         tsm_raft_status(n->raft, &st);
         n->first_new = st.last + 1;
         tsm_reached_advance(n->fs, n->dir, 0);
-        tsm_node_subscriptions_open(n, opt);
+        tsm_node_subscriptions_renew(n);
     }
     if (rc == TSM_OK)
         rc = tsm_job_start(&n->removals_thread, tsm_node_removals_main, n, err);
@@ -576,8 +580,10 @@ int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_
     }
     if (rc == TSM_OK && opt->yields)
         rc = tsm_external_changes_begin(n->fs, n->dir, err);
-    if (rc == TSM_OK && !n->grouped) /* before the first request */
+    if (rc == TSM_OK && !n->grouped) { /* before the first request */
         tsm_node_raise_level(n);
+        tsm_subscribers_lead(n->subscribers, opt->serves);
+    }
     if (rc == TSM_OK)
         rc = start_keeping(n, opt, err);
     if (rc != TSM_OK) {
@@ -630,6 +636,7 @@ int tsm_data_node_close(struct tsm_data_node *n, struct tsm_err *err)
     }
     tsm_raft_settle(n->raft);
     tsm_node_settle_removals(n);
+    tsm_node_subscriptions_stop(n);
     int rc = tsm_node_failure(n, err);
     if (rc == TSM_OK)
         rc = tsm_data_node_flush(n, err);

@@ -35,6 +35,7 @@ struct tsm_node_flush {
     const struct tsm_meta *meta;
     struct tsm_buf senders; /* tsm_senders_encode() */
     struct tsm_buf runs;    /* tsm_node_runs_encode() */
+    struct tsm_buf unsent;  /* tsm_subscribers_save() */
 };
 
 /* Of who applies entries (flush_policy.c). */
@@ -361,6 +362,8 @@ bool tsm_node_is_below_floor(void *node); /* as is_starting() of struct tsm_serv
 int tsm_node_submit(struct tsm_own *own, struct tsm_err *err);
 /* Proposes an entry, whose bytes it frees, and waits until it has been applied. */
 int tsm_node_propose(struct tsm_data_node *n, uint8_t *bytes, size_t len, struct tsm_err *err);
+/* The same without waiting: the entry may be lost. */
+int tsm_node_post(struct tsm_data_node *n, uint8_t *bytes, size_t len, struct tsm_err *err);
 /* All members write their points to files, at the same entry. Without peers: this node does. */
 int tsm_node_flush(struct tsm_data_node *n, struct tsm_err *err);
 

@@ -10,6 +10,7 @@
 #include "cluster/group.h"
 #include "cluster/health/health.h"
 #include "cluster/reclaim.h"
+#include "cluster/subscriptions.h"
 #include "cluster/health/stall.h"
 #include "store/disk/dir_state.h"
 #include "base/banned.h"
@@ -54,11 +55,13 @@ void *tsm_node_keeper_main(void *arg)
     struct tsm_reclaiming reclaiming = {0};
     struct tsm_sweeping sweeping = {0};
     struct tsm_expiring expiring = {0};
+    struct tsm_taking_over taking_over = {0};
     int64_t neighbour_at = tsm_monotonic(), stopped_at = 0;
     while (tsm_job_wait(&n->keeper_thread, LOOK_MS * TSM_MSEC)) {
         int64_t now = tsm_monotonic();
         if (n->service.protection)
             tsm_protection_keep(n->service.protection);
+        tsm_node_subscriptions_keep(n, &taking_over, now);
         if (tsm_node_flush_is_due(n, now) && tsm_node_leads(n)) /* the leader says when */
             tsm_node_flush(n, NULL);
         catch_up(n);

@@ -88,6 +88,7 @@ void tsm_node_flush_release(struct tsm_node_flush *f)
     tsm_meta_unref(f->meta);
     tsm_buf_release(&f->senders);
     tsm_buf_release(&f->runs);
+    tsm_buf_release(&f->unsent);
     *f = (struct tsm_node_flush){0};
 }
 

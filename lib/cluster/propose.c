@@ -130,6 +130,11 @@ int tsm_node_propose(struct tsm_data_node *n, uint8_t *bytes, size_t len, struct
     return rc;
 }
 
+int tsm_node_post(struct tsm_data_node *n, uint8_t *bytes, size_t len, struct tsm_err *err)
+{
+    return propose(n, bytes, len, NULL, err);
+}
+
 int tsm_node_flush(struct tsm_data_node *n, struct tsm_err *err)
 {
     if (!n->grouped)

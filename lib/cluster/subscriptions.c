@@ -1,24 +1,34 @@
 /* cluster/subscriptions.c: what client/subscribers.h needs of a data node. */
 #include "cluster/subscriptions.h"
 
+#include "base/pack.h"
 #include "cluster/data_node_impl.h"
 #include "format/line_fit.h"
 #include "api/freshness.h"
 #include "base/banned.h"
 
-static int render(void *node, struct tsm_str bytes, struct tsm_buf *lines, struct tsm_err *err)
+/* The former leader needs a look of its keeper to stop sending, and to log its last position. */
+constexpr int64_t HANDOVER = TSM_SEC;
+
+/* write: the entry as a text; if points were rejected, then a byte for each: 1 for those. */
+static int render(void *node, struct tsm_str write, struct tsm_buf *lines, struct tsm_err *err)
 {
     struct tsm_raft_entry entry;
     struct tsm_points points = {0};
     struct tsm_buf unpacked = {0};
     struct tsm_err why;
     size_t misfits = 0; /* a member of an older release may have accepted them */
+    struct tsm_unpacker u = {(const uint8_t *)write.p, (const uint8_t *)write.p + write.n};
+    struct tsm_str bytes = TSM_STR("");
+    (void)tsm_unpack_text(&u, &bytes); /* an empty entry is refused below */
     int rc = tsm_entry_decode((const uint8_t *)bytes.p, bytes.n, &entry, err);
     if (rc == TSM_OK)
         rc = tsm_entry_points(&entry, &unpacked, &points, err);
     if (rc == TSM_OK)
         tsm_points_settle(&points, entry.now);
     for (size_t i = 0; rc == TSM_OK && i < points.n; i++) {
+        if (i < (size_t)(u.end - u.p) && u.p[i])
+            continue;
         if (tsm_line_fits(&points.points[i], points.fields)) {
             tsm_line_point(lines, &points.points[i], points.fields);
             tsm_buf_byte(lines, '\n');
@@ -55,7 +65,6 @@ void tsm_node_subscriptions_open(struct tsm_data_node *n, const struct tsm_data_
                                               .catch_up = catch_up};
     n->no_subscribers = opt->no_subscribers;
     n->subscribers = tsm_subscribers_new(&o);
-    tsm_node_subscriptions_renew(n);
 }
 
 void tsm_node_subscriptions_renew(struct tsm_data_node *n)
@@ -86,4 +95,60 @@ void tsm_node_subscriptions_changed(struct tsm_data_node *n, const struct tsm_ch
 {
     if (!c->map.n || !only_places(c->map))
         tsm_node_subscriptions_renew(n);
+}
+
+int tsm_node_subscriptions_restore(struct tsm_data_node *n, struct tsm_str unsent,
+                                   struct tsm_err *err)
+{
+    tsm_node_subscriptions_renew(n);
+    return tsm_subscribers_load(n->subscribers, unsent, err);
+}
+
+void tsm_node_subscriptions_written(struct tsm_data_node *n, const struct tsm_raft_entry *entry,
+                                    size_t points, const bool *rejected)
+{
+    bool shared = atomic_load(&n->level) >= TSM_LEVEL_SENT;
+    size_t stored = points;
+    struct tsm_buf write = {0};
+    for (size_t i = 0; rejected && i < points; i++)
+        stored -= rejected[i];
+    if (!stored || (!shared && !entry->ours))
+        return;
+    tsm_pack_text(&write, entry->bytes);
+    for (size_t i = 0; rejected && i < points; i++)
+        tsm_buf_byte(&write, rejected[i]);
+    tsm_subscribers_send(n->subscribers, entry->db, entry->rp, shared ? entry->index : 0,
+                         tsm_buf_view(&write), stored);
+    tsm_buf_release(&write);
+}
+
+/* If the entry is lost, the next call proposes it again. Until then a kill only repeats writes. */
+static void log_positions(struct tsm_data_node *n, bool waits)
+{
+    struct tsm_buf body = {0};
+    size_t len;
+    tsm_subscribers_positions(n->subscribers, &body);
+    if (body.len) {
+        uint8_t *bytes = tsm_entry_body(TSM_ENTRY_SENT, tsm_buf_view(&body), &len);
+        (void)(waits ? tsm_node_propose : tsm_node_post)(n, bytes, len, &(struct tsm_err){0});
+    }
+    tsm_buf_release(&body);
+}
+
+void tsm_node_subscriptions_keep(struct tsm_data_node *n, struct tsm_taking_over *t, int64_t now)
+{
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    if (st.leads && st.term != t->term)
+        *t = (struct tsm_taking_over){st.term, st.last, now + HANDOVER};
+    if (n->grouped)
+        tsm_subscribers_lead(n->subscribers, st.leads && st.applied >= t->index && now >= t->time);
+    log_positions(n, false);
+}
+
+void tsm_node_subscriptions_stop(struct tsm_data_node *n)
+{
+    tsm_subscribers_drain(n->subscribers);
+    tsm_subscribers_lead(n->subscribers, false);
+    log_positions(n, !n->grouped); /* a member may have no majority to wait for */
 }

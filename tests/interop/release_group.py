@@ -8,6 +8,7 @@ import contextlib
 import json
 import math
 import os
+import socket
 import subprocess
 import tempfile
 import time
@@ -97,10 +98,24 @@ def store_in_files(programs, nodes, release):
     leader.flush()
 
 
+def feed_subscriber(leader):
+    """Leaves an entry `sent` in the log."""
+    with socket.socket(type=socket.SOCK_DGRAM) as sink:
+        sink.bind((RECORDED_HOST, 0))
+        url = f"udp://{RECORDED_HOST}:{sink.getsockname()[1]}"
+        leader.execute(f"CREATE SUBSCRIPTION fed ON warm.side DESTINATIONS ALL '{url}'")
+        put(leader, "warm", rows("m", 0, 9), "side")
+        wait_until(lambda: leader.metric("tsmkit_subscriber_points_total"))
+        wait_until(lambda: not leader.metric("tsmkit_subscriber_unlogged_queues"))
+        leader.execute("DROP SUBSCRIPTION fed ON warm.side")
+
+
 def store_in_log(programs, node, release):
     """Has each kind of entry whose effect depends on the feature version."""
     put(node, "warm", rows("m", 50, 30))
     put(node, "warm", rows("m", 0, 9), "side")
+    if release >= 9:
+        feed_subscriber(node)
     put(node, "warm", 'typed v="conflict" 2\ntyped w=1 3', status=400)
     node.execute("DELETE FROM m WHERE host = 'h1' AND time < 50h", "cold")
     node.execute("""DROP SERIES FROM m WHERE host = 'h2'; DROP MEASUREMENT dropped;

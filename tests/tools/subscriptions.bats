@@ -50,6 +50,15 @@ metric_is() {
     [ "$(metric "$1" "$2")" = "${*:3}" ]
 }
 
+# settled N…: the logs of these nodes say that the subscribers have everything.
+settled() {
+    local n
+    for n; do
+        wait_until metric_is "$n" queue_bytes 0
+        wait_until metric_is "$n" unlogged_queues 0
+    done
+}
+
 @test "ANY takes turns, and passes over a destination that is dead, refuses or hangs" {
     alone
     sink 1
@@ -134,20 +143,182 @@ metric_is() {
     metric_is 0 lost_writes_total 2
 }
 
-@test "a full queue loses writes, and log and metrics count them all" {
-    alone
-    subscribe ALL 1
+# overfill N: 120 points in 10 writes, which are more than a snapshot or a queue of 4 MiB keeps.
+overfill() {
     for _ in {1..12}; do
         echo "m s=\"$(head -c 45000 /dev/urandom | base64 -w 0)\""
     done >large
     for _ in {1..10}; do
-        gives 204 0 'write?db=x' --data-binary @large
+        gives 204 "$1" 'write?db=x' --data-binary @large
     done
+}
+
+# accounted N SINK: the sink has the points of overfill, but those that node N counts as lost.
+accounted() {
+    [ $(($(metric "$1" lost_points_total) + $(wc -l <"s$2"))) = 120 ]
+}
+
+@test "a full queue loses writes, and log and metrics count them all" {
+    alone
+    subscribe ALL 1
+    overfill 0
     grep 'its queue is full; 1 write lost' log0
     [ "$(metric 0 lost_points_total)" -ge 48 ]
     [ "$(metric 0 queue_bytes)" -le $((4 << 20)) ]
+    sink 1
+    wait_until accounted 0 1
+}
+
+@test "rejected points are not sent, at once or by a replay" {
+    alone
+    must 0 'ALTER RETENTION POLICY autogen ON x DURATION 7d'
+    sink 1
+    subscribe ALL 1 2
+    put 400 0 '' "m v=1 $now" "n v=2 $now" "m,t=a v=\"text\" $now" 'm v=9 9' "m,t=b v=3 $now" \
+        "n v=true $now" "m,t=a v=4 $now"
+    put 400 0 '' "m v=false $now"
+    put 204 0 '' "m v=5 $now"
+    wait_until got 1 1 2 3 4 5
+    wait_until metric_is 0 points_total 5 0
+    crash 0
+    sink 2
+    start_node 0
+    wait_until got 2 1 2 3 4 5
+}
+
+# bats test_tags=quick
+@test "after a kill or a stop each destination gets what it lacks, and nothing older" {
+    alone
+    send 0 1
+    sink 1
+    subscribe ALL 1 2
+    send 0 2
+    wait_until got 1 2
     stop 0
-    grep 'shutting down; 10 writes lost so far, with 120 points' log0
+    start_node 0
+    send 0 3
+    wait_until got 1 2 3
+    sink 2
+    wait_until got 2 2 3
+    stop 0
+    echo 503 | tee s1.does >s2.does
+    start_node 0
+    send 0 4
+    must 0 'DROP SUBSCRIPTION s ON x.autogen'
+    subscribe ALL 1 2
+    send 0 5
+    crash 0
+    rm s?.does
+    tsm-raftd -d node0 --flush
+    got 1 2 3
+    start_node 0
+    wait_until got 1 2 3 5
+    wait_until got 2 2 3 5
+    settled 0
+    crash 0
+    start_node 0
+    send 0 6
+    wait_until got 1 2 3 5 6
+    wait_until got 2 2 3 5 6
+    metric_is 0 lost_writes_total 0
+}
+
+@test "what a snapshot cannot keep is a gap, which is logged and counted" {
+    # shellcheck disable=SC2034 # for spawn_node
+    node_options=(--memory 256M)
+    alone
+    subscribe ALL 1
+    overfill 0
+    metric_is 0 lost_points_total 0
+    stop 0
+    start_node 0
+    grep 's on x.autogen: a gap.* writes lost' log0
+    sink 1
+    wait_until accounted 0 1
+    [ -s s1 ]
+}
+
+@test "the next leader goes on where a killed one was, and counts what it could not keep" {
+    start_group --election-timeout 3s
+    must 0 'CREATE DATABASE x'
+    sink 3
+    subscribe ALL 3
+    for n in 0 1 2; do send $n $n; done
+    wait_until got 3 0 1 2
+    settled 0 1 2
+    echo 503 >s3.does
+    lead=$(leader) other=$(((lead + 1) % 3))
+    send "$lead" 3
+    send $other 4
+    crash "$lead"
+    rm s3.does
+    wait_until got 3 0 1 2 3 4
+    spawn_member "$lead" --election-timeout 3s
+    formed
+    send "$lead" 5
+    wait_until got 3 0 1 2 3 4 5
+    settled 0 1 2
+
+    : >s3
+    echo 503 >s3.does
+    lead=$(leader) other=$(((lead + 1) % 3))
+    overfill "$lead"
+    metric_is $other lost_points_total 0
+    stop "$lead"
+    wait_until grep 'a gap' log0 log1 log2
+    rm s3.does
+    wait_until accounted "$(leader $other)" 3
+}
+
+@test "a member that joins gets the waiting writes with its snapshot" {
+    members=0 start_group
+    must 0 'CREATE DATABASE x'
+    subscribe ALL 3
+    send 0 1 2
+    stop 0
+    start_group
+    retry cluster lead "$(raft 1)"
+    crash 0
+    sink 3
+    wait_until got 3 1 2
+}
+
+@test "each group of a cluster resumes its own writes, and a move adds none" {
+    two_groups
+    cluster place x.n 1
+    subscribe ALL 3
+    put 204 2 '' 'm v=1 1' 'n v=2 2'
+    put 400 2 '' 'm v=true 3' 'n v=3 3'
+    cluster move x.n 2
+    crash 0 1
+    sink 3
+    start_node 0 --map "$(url 0)"
+    wait_until got 3 2 3
+    start_node 1 --map "$(url 0)"
+    wait_until got 3 2 3 1
+    retry put 204 2 '' 'n v=4 4'
+    wait_until got 3 2 3 1 4
+}
+
+@test "beside a member of the last release a write is sent once, also across the upgrade" {
+    need_last_release
+    start_mixed_group
+    must 0 'CREATE DATABASE x'
+    sink 3
+    subscribe ALL 3
+    for n in 0 1 2; do
+        send $n $n
+        wait_until grep "v=$n" s3
+    done
+    echo 503 >s3.does
+    send 1 3
+    stop 2
+    spawn_member 2
+    wait_until eval "curl -s $(url 1)/metrics | grep -x 'tsmkit_raft_level 8'"
+    rm s3.does
+    wait_until got 3 0 1 2 3
+    send 2 4
+    wait_until got 3 0 1 2 3 4
 }
 
 @test "a drop ends the requests, and the same subscription made again starts empty" {
@@ -209,8 +380,9 @@ metric_is() {
         for n in $first 0 1 2; do
             put 204 "$n" "id=7.$((first + 1)).1" "m v=$first $first"
         done
-        wait_until metric_is $first points_total 1
+        wait_until grep "v=$first" s3
     done
+    settled 0 1 2
     stop 1 KILL
     spawn_member 1 "$FIXED_LEADER"
     ready 1

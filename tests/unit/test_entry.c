@@ -291,8 +291,8 @@ static void bytes_that_are_no_entry_are_refused(void **state)
         p[faults[i].at] = before;
     }
     tsm_free(p);
-    p = tsm_entry_body((enum tsm_entry_kind)9, TSM_STR(""), &len);
-    assert_true(is_refused(p, len, &err) && strstr(err.msg, "unknown kind 9"));
+    p = tsm_entry_body((enum tsm_entry_kind)99, TSM_STR(""), &len);
+    assert_true(is_refused(p, len, &err) && strstr(err.msg, "unknown kind 99"));
     tsm_free(p);
     tsm_points_release(&points);
 }
@@ -399,6 +399,14 @@ static void a_snapshot_lists_files_and_comes_back(void **state)
     assert_int_equal(tsm_snapshot_decode(bytes.data, bytes.len, &back, NULL), TSM_ECORRUPT);
     bytes.data[0] = 9;
     assert_int_equal(tsm_snapshot_decode(bytes.data, bytes.len, &back, NULL), TSM_ECORRUPT);
+
+    first.level = 8;
+    first.unsent = TSM_STR("waiting");
+    tsm_buf_reset(&bytes);
+    tsm_snapshot_encode(&first, &bytes);
+    assert_int_equal(tsm_snapshot_decode(bytes.data, bytes.len, &back, NULL), TSM_OK);
+    assert_true(tsm_str_eq(back.unsent, first.unsent) && !back.senders.n && !back.inventory.n);
+    tsm_snapshot_release(&back);
     tsm_snapshot_release(&first);
     tsm_buf_release(&bytes);
     tsm_meta_release(&meta);

@@ -353,6 +353,7 @@ int tsm_entry_decode(const uint8_t *p, size_t len, struct tsm_raft_entry *entry,
     case TSM_ENTRY_COMPACT:
     case TSM_ENTRY_RUNS:
     case TSM_ENTRY_WATCH:
+    case TSM_ENTRY_SENT:
         entry->body = tsm_str((const char *)p + HEAD, body);
         return TSM_OK;
     case TSM_ENTRY_LEVEL:

@@ -28,6 +28,7 @@
  *   compact   compactions (cluster/compactor.h)
  *   level     8 bytes, big-endian: what entries do from here on
  *   runs      last runs of continuous queries (query/last_runs.h)
+ *   sent      how far subscribers have got their writes (cluster/subscriptions.h)
  *   watch     only for the leader that logs it (cluster/state/watches.h)
  *
  *   id        of a write or a change (format/write_id.h): uvarint number; 0: it has none, and
@@ -62,6 +63,7 @@ enum tsm_entry_kind {
     TSM_ENTRY_LEVEL = 6,
     TSM_ENTRY_RUNS = 7,
     TSM_ENTRY_WATCH = 8,
+    TSM_ENTRY_SENT = 9,
 };
 
 /* Whether an entry is part of an edit. One that the leader has made void has no effect. */
@@ -88,9 +90,10 @@ struct tsm_raft_entry {
     enum tsm_entry_limits limited;
     struct tsm_write_limits limits; /* TSM_LIMITS_GIVEN; else 0 */
     uint64_t level;
-    struct tsm_str body; /* of the other kinds */
-    uint64_t index;      /* its place in the log; the caller's */
-    struct tsm_str ours; /* its bytes, if this process has proposed it; the caller's */
+    struct tsm_str body;  /* of the other kinds */
+    uint64_t index;       /* its place in the log; the caller's */
+    struct tsm_str bytes; /* all of it; the caller's */
+    bool ours;            /* this process has proposed it; the caller's */
 };
 
 /* Working memory, reusable; by one thread at a time. */

@@ -54,6 +54,8 @@ static void put_wrapped(const struct tsm_snapshot *s, struct tsm_buf *out)
     tsm_pack_text(&all, s->senders);
     tsm_pack_text(&all, s->runs);
     tsm_pack_text(&all, s->inventory);
+    if (s->unsent.n)
+        tsm_pack_text(&all, s->unsent);
     tsm_pack_text(out, tsm_buf_view(&all));
     tsm_buf_release(&all);
 }
@@ -80,7 +82,7 @@ void tsm_snapshot_encode(const struct tsm_snapshot *s, struct tsm_buf *out)
     }
     if (s->level >= WITH_SENDERS)
         tsm_pack_number(out, s->level);
-    if (s->level >= WITH_INVENTORY && s->inventory.n) {
+    if (s->level >= WITH_INVENTORY && (s->inventory.n || s->unsent.n)) {
         put_wrapped(s, out);
         return;
     }
@@ -139,7 +141,7 @@ static bool get_all(struct tsm_unpacker *u, struct tsm_snapshot *s)
         return true;
     u->p = (const uint8_t *)s->senders.p + WRAPPED.n; /* a later level may add more texts */
     return tsm_unpack_text(u, &s->senders) && tsm_unpack_text(u, &s->runs) &&
-           tsm_unpack_text(u, &s->inventory);
+           tsm_unpack_text(u, &s->inventory) && (u->p == u->end || tsm_unpack_text(u, &s->unsent));
 }
 
 int tsm_snapshot_decode(const uint8_t *p, size_t len, struct tsm_snapshot *s, struct tsm_err *err)

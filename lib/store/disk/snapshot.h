@@ -15,7 +15,8 @@
  *   uvarint   length, last runs of continuous queries (query/last_runs.h); missing: there are none
  *
  * From level 5 on the text of the senders wraps these two and the state of the inventory
- * (docs/format/raft-log.md). So an older program gets as far as to refuse the level.
+ * (docs/format/raft-log.md). So an older program gets as far as to refuse the level. From level 8
+ * on, the writes that wait for subscribers may follow there.
  */
 #ifndef TSM_CLUSTER_SNAPSHOT_H
 #define TSM_CLUSTER_SNAPSHOT_H
@@ -40,7 +41,7 @@ struct tsm_snapshot_shard {
 struct tsm_snapshot {
     uint64_t index;
     uint64_t level; /* 0 is 1 */
-    struct tsm_str meta, senders, runs, inventory;
+    struct tsm_str meta, senders, runs, inventory, unsent;
     struct tsm_snapshot_shard *shards; /* in the order of meta.db */
     size_t n, cap;
     struct tsm_arena arena;

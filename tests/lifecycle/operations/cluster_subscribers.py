@@ -38,7 +38,11 @@ class Destination(ThreadingHTTPServer):
 
 
 class Subscription:
-    """With a destination for each status. After each later step they have nothing twice."""
+    """With a destination for each status. After each later step they have nothing twice.
+
+    Delivery is at least once, so a step that restarts a node or changes a leader may repeat the
+    points of that same step.
+    """
 
     def __init__(self, w, rng, mode, *statuses):
         self.site, self.received, self.mode = w.site, [], mode
@@ -52,10 +56,27 @@ class Subscription:
     def create(self):
         urls = ", ".join(f"'http://127.0.0.1:{d.server_port}'" for d in self.destinations)
         self.before = self.site.written.copy()
+        self.checked, self.leaders, self.repeats = self.before, self.find_leaders(), Counter()
         self.site.query(f"CREATE SUBSCRIPTION {self.name} DESTINATIONS {self.mode} {urls}")
 
-    def check(self):
-        extra = Counter(self.received[:]) - (self.site.written - self.before)
+    def find_leaders(self):
+        return [(node.process.pid, node.metric("tsmkit_raft_term")) for node in self.site.nodes]
+
+    def settle(self):
+        names = "tsmkit_subscriber_queue_bytes", "tsmkit_subscriber_unlogged_queues"
+        wait_for(
+            "the subscribers' positions in the log",
+            lambda: not any(node.metric(name) for node in self.site.nodes for name in names),
+        )
+
+    def check(self, exact=False):
+        self.settle()
+        extra = Counter(self.received[:]) - (self.site.written - self.before) - self.repeats
+        leaders, recent = self.find_leaders(), self.site.written - self.checked
+        if leaders != self.leaders and not exact:
+            again = Counter({point: n for point, n in extra.items() if point in recent})
+            self.repeats, extra = self.repeats + again, extra - again
+        self.checked, self.leaders = self.site.written.copy(), leaders
         expect(not extra, "a subscriber gets points again", f"{min(extra, default='')!s:.200}")
 
     def wait(self):
@@ -88,6 +109,7 @@ def repeat_for_subscriber(w, rng):
     w.site.write(s.db, s.rp, line, at=rng.choice(w.site.nodes), id=number)
     w.model.points |= parse(line, s.db, s.rp)
     s.wait()
+    s.check(exact=True)
     if rng.random() < 0.5:
         node = rng.choice(w.site.nodes)
         node.stop(signal.SIGKILL)
@@ -112,3 +134,27 @@ def subscriber_away(w, rng):
     s.destinations[0].status = 204
     data.store_batch(w, s.db, s.rp, rng)
     return s.wait()
+
+
+@operation(POINTS, sites=CLUSTERS)
+def subscriber_outlasts_leaders(w, rng):
+    """While it is away the leaders end. It gets the stored points once, and no rejected one."""
+    s = Subscription(w, rng, "ALL", 204)
+    data.store_batch(w, s.db, s.rp, rng)
+    s.wait()
+    s.check(exact=True)
+    s.destinations[0].status = 503
+    data.store_batch(w, s.db, s.rp, rng)
+    data.store(w, s.db, s.rp, f"{s.key.series} i=1i {s.key.time}\n")
+    line = f'{s.key.series} i="text" {s.key.time}\n'.encode()
+    response = w.site.some_server().ask("POST", "/write", body=line, db=s.db, rp=s.rp)
+    expect(response.status == 400, "a second type is not rejected", response.body)
+    for group in w.site.groups:
+        group.settle()
+        group.leader.stop(rng.choice((signal.SIGKILL, signal.SIGTERM)))
+        group.leader.start()
+        w.site.settle()
+    s.destinations[0].status = 204
+    s.wait()
+    s.check(exact=True)
+    return True
