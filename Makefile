@@ -241,7 +241,7 @@ $(BUILD)/torture/$(LAST_RELEASE): | $(READY)
 	    git archive $(COMMIT) | tar -x -C $(RELEASE) && \
 	    CCACHE_BASEDIR='$(CURDIR)' $(MAKE) --no-print-directory $(if $(filter 1,$(V)),,-s) -C $(RELEASE) \
 	        CC='$(CCACHE) $(CC)' CCACHE= BUILD=build OPTIMIZE=-O0 WARNINGS=-w CFLAGS=$(CLEAR_UNIONS) SANITIZER= \
-	        DYGRAPHS='$(abspath $(DYGRAPHS))' \
+	        DYGRAPHS='$(abspath $(DYGRAPHS))' $(if $(LLHTTP),LLHTTP=$(abspath $(LLHTTP))) \
 	        $(if $(LIBRAFT),LIBRAFT=$(abspath $(LIBRAFT_INCLUDE))) LIBRAFT_A=$(abspath $(LIBRAFT_A)) \
 	        CPPFLAGS='$(if $(LIBRAFT),-isystem $(abspath $(LIBRAFT_INCLUDE))) $(filter -I%,$(MODULE_FLAGS))' \
 	        MSGPACK=$(MSGPACK) SNAPPY='$(SNAPPY)' LDFLAGS='$(filter -L%,$(MODULE_FLAGS))' all && \
