@@ -6,6 +6,10 @@ on:
       command:
         type: string
         required: true
+      gcc:
+        description: Build with GCC 16 in place of clang 22.
+        type: boolean
+        default: false
 permissions:
   contents: read
 jobs:
@@ -32,6 +36,20 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      # Debian has no GCC 16. That of conda-forge is pointed at Debian's headers and libraries.
+      - if: inputs.gcc
+        run: |
+          micromamba create -q -y -p /opt/gcc -c conda-forge --no-deps \
+            gcc_impl_linux-64=16 gxx_impl_linux-64=16 libgcc-devel_linux-64=16 \
+            libstdcxx-devel_linux-64=16 libsanitizer=16 libgcc libstdcxx libgomp \
+            binutils_impl_linux-64 ld_impl_linux-64
+          cat >/usr/local/bin/gcc <<'END'
+          #!/bin/sh
+          exec /opt/gcc/bin/x86_64-conda-linux-gnu-gcc --sysroot=/ -B/usr/lib/x86_64-linux-gnu \
+              -idirafter /usr/include/x86_64-linux-gnu "$@"
+          END
+          chmod +x /usr/local/bin/gcc
+          echo CC=gcc >>"$GITHUB_ENV"
       - uses: actions/cache@v4
         with:
           path: |

@@ -19,3 +19,9 @@ jobs:
     uses: ./.github/workflows/debian.yml
     with:
       command: bash .ci/run ${{ matrix.suites }}
+  gcc:
+    needs: lint
+    uses: ./.github/workflows/debian.yml
+    with:
+      gcc: true
+      command: make test WERROR=yes
