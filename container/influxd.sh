@@ -24,13 +24,17 @@ refuse() {
 }
 
 # Debian's restore returns when it has sent the shards, and scripts then stop the container. The
-# server takes one request at a time, so it answers one more only after it has stored them.
+# server answers another request only after the restore has ended.
 wait_for_restore() {
-    local address=localhost:8088 host online='' answer
+    local address=localhost:8088 host online='' old='' new='' answer
     while [ $# -gt 0 ]; do
         case ${1/#--/-} in
         -host) address=$2 ;;
         -host=*) address=${1#*=} ;;
+        -db) old=$2 ;;
+        -db=*) old=${1#*=} ;;
+        -newdb) new=$2 ;;
+        -newdb=*) new=${1#*=} ;;
         -portable | -online | -portable=[1tT]* | -online=[1tT]*) online=yes ;;
         esac
         shift
@@ -38,7 +42,9 @@ wait_for_restore() {
     [ -n "$online" ] || return 0
     host=${address%:*} host=${host//[][]/}
     exec 3<>"/dev/tcp/${host:-localhost}/${address##*:}"
-    printf '\3\3{"Type":3}\n' >&3 # the list of shards: see lib/backup_port/backup.h
+    new=${old:+${new:-$old}} new=${new//\\/\\\\}
+    # The list of shards (lib/backup_port/backup.h), which an unfinished database refuses.
+    printf '\3\3{"Type":3,"BackupDatabase":"%s"}\n' "${new//\"/\\\"}" >&3
     read -r answer <&3 && [[ $answer == *Paths* ]] && return
     echo "influxd: the server has not confirmed the end of the restore: see its log" >&2
     return 1

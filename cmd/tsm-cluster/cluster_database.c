@@ -3,7 +3,7 @@
  * comes back under another name, while the daemon or the group goes on working.
  *
  * Its points are written like those of any client, so all members of a group get them. While NEW is
- * not complete it has a retention policy MARK, with nothing in it. Only such a database is gone on
+ * not complete it has the mark of meta/restoring.h. Only such a database is gone on
  * with: points of others are never mixed with those of the backup.
  *
  * Its policies keep everything: with the old durations points of long ago would be refused.
@@ -25,11 +25,12 @@
 #include "client/remote_writer.h"
 #include "proxy/router.h"
 #include "query/context/downsampled.h"
+#include "meta/restoring.h"
 #include "store/disk/data_dir.h"
 #include "store/inspect/export.h"
 #include "base/banned.h"
 
-#define MARK "restoring"
+#define MARK TSM_RESTORING_POLICY
 #define PATIENCE TSM_MINUTE
 enum { BATCH_BYTES = 1 << 20 };
 
@@ -242,7 +243,7 @@ static int copy_database(struct restoring *r, const struct tsm_database *db, boo
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
         if ((rc = set_limits(r, &db->rps[i], err)) == TSM_OK)
             rc = resume_downsampling(r, db, &db->rps[i], err);
-    return rc == TSM_OK ? run(r, "DROP", &TSM_STR(MARK), "", err) : rc;
+    return rc == TSM_OK && !r->rejected ? run(r, "DROP", &TSM_STR(MARK), "", err) : rc;
 }
 
 static void tell(const struct restoring *r, const struct tsm_database *db,
@@ -334,12 +335,19 @@ int tsm_cluster_restore_database(struct tsm_cluster *c, struct tsm_err *err)
     tsm_away_start_at(&r.away, NULL, TSM_POOL_CACHE_DEFAULT, tsm_given(c->pool));
     int rc = open_parts(&r, &b, err);
     const struct tsm_database *db = b.n ? r.placed : tsm_meta_database(&r.parts->m.meta, r.from);
+    if (rc == TSM_OK && tsm_is_restoring(db))
+        rc = tsm_err_set(err, TSM_EQUERY,
+                         "%s: was made while '%s' was half restored: use another backup, or "
+                         "restore this one whole",
+                         b.dir, c->operands[1]);
     if (rc == TSM_OK)
         rc = db ? restore(&r, db, err)
                 : tsm_err_set(err, TSM_ENOTFOUND, "%s: has no database '%s'", b.dir,
                               c->operands[1]);
     if (rc == TSM_OK && r.rejected) {
         tsm_complain(c->program, "%" PRIu64 " rows were rejected: %s", r.rejected, r.cause.msg);
+        tsm_complain(c->program, "%s is not served. To accept it as it is, drop its policy " MARK,
+                     c->operands[2]);
         c->status = TSM_EXIT_REJECTED;
     }
     for (size_t i = 0; i < r.nparts; i++) {

@@ -5,6 +5,7 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "cli/server.h"
+#include "query/restoring.h"
 #include "store/disk/data_dir.h"
 #include "cli/option_value.h"
 #include "base/banned.h"
@@ -182,7 +183,10 @@ int tsm_operand_open(struct tsm_inspect *in, const char *text, struct tsm_operan
                      struct tsm_sources *s, struct tsm_err *err)
 {
     const size_t from = s->n;
-    const int rc = add_operand(in, text, o, s, err);
+    int rc = add_operand(in, text, o, s, err);
+    const bool checks = o->whole && o->catalog && !o->client; /* A server checks its queries. */
+    for (size_t i = from; i < s->n && rc == TSM_OK && checks; i++)
+        rc = tsm_restoring_check(o->catalog, nullptr, 0, s->items[i].db, err);
     if (rc == TSM_OK && o->catalog)
         put_defaults_first(o->catalog, s, from);
     return rc;

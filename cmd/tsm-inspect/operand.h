@@ -18,7 +18,8 @@ struct tsm_operand {
     /* The caller sets this to require up-to-date, complete data: a server must first catch up with
      * its raft group, and a data directory that has only a part of a cluster's data is refused. */
     bool current;
-    bool whole; /* input: the directory of a node is refused if its cluster has other groups */
+    /* Input: refuses a half-restored database, and the directory of one group of several. */
+    bool whole;
 };
 
 /* Opens the path or URL `text`, and adds its shards to the list s. They can be read until

@@ -8,6 +8,7 @@
 #include "client/copier.h"
 #include "client/remote_query.h"
 #include "store/engine/engine.h"
+#include "meta/restoring.h"
 #include "base/banned.h"
 
 struct loader {
@@ -110,6 +111,8 @@ static int copy_database(struct loader *l, struct tsm_str only, struct tsm_err *
     if (rc == TSM_OK && rps.n && l->selection->names.n)
         rc = tsm_ask_rows(&l->asker, tsm_buf_view(&text), take_tag, l->selection, err);
     for (size_t i = 0; i + 3 <= rps.n && rc == TSM_OK; i += 3) {
+        if (strcmp(rps.names[i], TSM_RESTORING_POLICY) == 0) /* It goes while our queries wait. */
+            continue;
         l->rp = tsm_str_of(rps.names[i]);
         int64_t *duration = &l->copier.shard_duration;
         if (!tsm_parse_duration(tsm_str_of(rps.names[i + 2]), duration) || *duration <= 0)

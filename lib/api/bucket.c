@@ -8,6 +8,7 @@
 #include "query/change/change.h"
 #include "query/context/access.h"
 #include "query/delete_rows.h"
+#include "query/restoring.h"
 #include "base/banned.h"
 
 struct tsm_bucket tsm_bucket_of(struct tsm_str name)
@@ -127,7 +128,10 @@ static int delete_points(struct tsm_request *r, const struct tsm_query_scope *sc
         .control = &call->control,
     };
     tsm_query_ctx_init(&q, &opt);
-    int rc = tsm_delete_execute(&q, st, c, true, err);
+    int rc = tsm_restoring_await(&q, st, err);
+    tsm_query_ctx_forget(&q); /* The delete takes the catalog after it has caught up. */
+    if (rc == TSM_OK)
+        rc = tsm_delete_execute(&q, st, c, true, err);
     tsm_query_ctx_release(&q);
     tsm_account_enter(account);
     return rc;

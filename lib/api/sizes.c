@@ -128,6 +128,7 @@ static int query_count(struct tsm_sizes *s, struct tsm_str database, const char 
                                           .database = database,
                                           .now = tsm_now(),
                                           .jobs = 1,
+                                          .reads_unfinished = true,
                                           .memory = memory,
                                           .damage.incomplete = tsm_damage_refuse,
                                           .control = &s->control};

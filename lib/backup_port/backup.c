@@ -2,11 +2,14 @@
 #include "backup_port/backup.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <jansson.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -22,6 +25,7 @@
 #include "backup_port/restore.h"
 #include "backup_port/shard_archive.h"
 #include "http/listen.h"
+#include "query/restoring.h"
 #include "store/disk/data_dir.h"
 #include "store/inventory/inventory.h"
 #include "sys/peer.h"
@@ -34,6 +38,7 @@ enum {
     PIECE = 4096,
     PATIENCE_SECONDS = 60,
     WAITING_MAX = 2048, /* more than the backlog of a socket */
+    HELD_MAX = 64,
 };
 
 enum request_type {
@@ -50,7 +55,6 @@ struct request {
     enum request_type type;
     json_t *json;
     struct tsm_buf upload;
-    bool trusted; /* Its sender may send anything. */
 };
 
 struct tsm_backup {
@@ -60,7 +64,10 @@ struct tsm_backup {
     atomic_bool stopping;
     bool lost;      /* a shard of a restore failed during the stop */
     int connection; /* the one that a stop may cut; -1: none */
-    struct tsm_restores restores;
+    int wake;       /* an eventfd that ends the thread's wait for a client */
+    struct tsm_restore restore;
+    int held[HELD_MAX]; /* clients whose requests wait for the end of the restore */
+    size_t nheld;
     int64_t silent_until; /* about refusals; monotonic */
 };
 
@@ -150,16 +157,19 @@ static void put_sized(struct tsm_buf *out, const void *p, size_t n)
 static int send_meta(struct tsm_backup *b, int fd, struct tsm_err *err)
 {
     const struct tsm_service *s = b->opt.service;
-    const struct tsm_meta *m;
+    const struct tsm_meta *m = nullptr;
     struct tsm_buf text = {0}, out = {0};
     /* A member that is behind its group, or has lost it, lacks acknowledged points. */
     int rc = s->enter ? s->enter(s->ctx, tsm_str(NULL, 0), true, err) : TSM_OK;
-    if (rc == TSM_OK && s->flush)
-        rc = s->flush(s->ctx, err);
+    /* The catalog comes first: if it says that a restore has finished, the flush has its points. */
     if (rc == TSM_OK)
         rc = s->backend->meta(s->backend->ctx, &m, err);
-    if (rc != TSM_OK)
+    if (rc == TSM_OK && s->flush)
+        rc = s->flush(s->ctx, err);
+    if (rc != TSM_OK) {
+        tsm_meta_unref(m);
         return rc;
+    }
     const char *warning = tsm_cluster_part_warning(m);
     if (warning)
         b->opt.log(b->opt.log_ctx, warning);
@@ -209,8 +219,12 @@ static int send_shards(struct tsm_backup *b, const struct request *r, int fd, st
     struct tsm_str policy = tsm_str_of(r->type == POLICY_INFO ? text_of(r, "BackupRetentionPolicy")
                                                               : "");
     int rc = s->backend->meta(s->backend->ctx, &m, err);
-    if (rc != TSM_OK)
+    if (rc == TSM_OK) /* A backup of all databases goes on, and has the mark in its catalog. */
+        rc = tsm_restoring_check(m, nullptr, 0, database, err);
+    if (rc != TSM_OK) {
+        tsm_meta_unref(m);
         return rc;
+    }
     json_t *paths = json_array();
     bool found = database.n == 0;
     for (size_t i = 0; i < m->ndatabases; i++) {
@@ -265,7 +279,7 @@ static int restore_meta(struct tsm_backup *b, const struct request *r, int fd, s
     struct tsm_restore_names names = {text_of(r, "BackupDatabase"), text_of(r, "RestoreDatabase"),
                                       text_of(r, "BackupRetentionPolicy"),
                                       text_of(r, "RestoreRetentionPolicy")};
-    int rc = tsm_restore_meta(&b->opt, &names, tsm_buf_view(&r->upload), &b->restores, &out, err);
+    int rc = tsm_restore_meta(&b->opt, &names, tsm_buf_view(&r->upload), &b->restore, &out, err);
     int sent = send_all(&fd, out.data, out.len, rc == TSM_OK ? err : NULL);
     tsm_buf_release(&out);
     return rc == TSM_OK ? sent : rc;
@@ -285,7 +299,7 @@ static int answer(struct tsm_backup *b, const struct request *r, int fd, struct 
     case META_RESTORE:
         return restore_meta(b, r, fd, err);
     case SHARD_RESTORE:
-        return tsm_restore_shard(&b->opt, &b->restores, fd, r->trusted, &b->stopping, err);
+        return tsm_restore_shard(&b->opt, &b->restore, fd, &b->stopping, err);
     }
     return tsm_err_set(err, TSM_EUSAGE, "request %d is not known", (int)r->type);
 }
@@ -318,18 +332,17 @@ static void fail_client(int fd)
 }
 
 /* The sender of a small shard has closed its socket before its turn comes, and then the kernel
- * knows no owner. So while a restore is under way, such a shard comes in without being trusted. */
-static bool admit(struct tsm_backup *b, int fd, bool *trusted)
+ * knows no owner. So a shard comes in anyway, and its number decides. */
+static bool admit(struct tsm_backup *b, int fd)
 {
     uid_t user;
     char who[32] = "an unknown user";
-    *trusted = true;
     if (!tsm_api_has_auth(b->opt.api) || !tsm_listening_on_loopback(&b->opt.sockets))
         return true;
-    bool known = *trusted = tsm_peer_user(fd, &user);
+    bool known = tsm_peer_user(fd, &user);
     int64_t now = tsm_monotonic();
     if (known ? user == 0 || user == geteuid()
-              : now < b->restores.end && brings_shard(fd, MSG_DONTWAIT))
+              : b->restore.nshards && brings_shard(fd, MSG_DONTWAIT))
         return true;
     if (now < b->silent_until)
         return false;
@@ -350,14 +363,22 @@ static void serve(struct tsm_backup *b, int fd)
     struct request r = {0};
     struct tsm_err err;
     struct timeval patience = {.tv_sec = PATIENCE_SECONDS};
-    if (!admit(b, fd, &r.trusted)) {
+    if (!admit(b, fd)) {
         fail_client(fd);
         return;
     }
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
     setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
-    if (brings_shard(fd, MSG_WAITALL))
+    if (brings_shard(fd, MSG_WAITALL)) {
         set_connection(b, -1);
+    } else if (b->restore.ends) { /* Its shards may be behind this client. */
+        int copy = b->nheld < HELD_MAX ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : -1;
+        if (copy >= 0)
+            b->held[b->nheld++] = copy;
+        else
+            fail_client(fd);
+        return;
+    }
     int rc = read_request(fd, &r, &err);
     if (rc == TSM_OK)
         rc = answer(b, &r, fd, &err);
@@ -381,12 +402,40 @@ static void serve_at_stop(struct tsm_backup *b, int fd)
         fail_client(fd);
 }
 
+/* Waits for a client or the descriptor `wake`. Returns 0 if the restore ends first, and -1 after an
+ * error. */
+static int await_client(const struct tsm_backup *b, int wake)
+{
+    struct pollfd all[1 + TSM_SOCKETS_MAX] = {{.fd = wake, .events = POLLIN}};
+    const int64_t left = (b->restore.ends - tsm_monotonic()) / TSM_MSEC;
+    int n;
+    tsm_sockets_watch(&b->opt.sockets, all + 1);
+    do
+        n = poll(all, 1 + b->opt.sockets.n, !b->restore.ends ? -1 : left > 0 ? (int)left : 0);
+    while (n < 0 && errno == EINTR);
+    return n;
+}
+
+/* Ends a restore on the way. Returns -1 with errno if there is no client. */
+static int next_client(struct tsm_backup *b)
+{
+    while (b->restore.ends || !b->nheld) {
+        int n = await_client(b, b->wake);
+        if (n != 0)
+            return n < 0 || b->stopping ? -1 : tsm_sockets_accept(&b->opt.sockets);
+        b->lost |= !tsm_restore_end(&b->opt, &b->restore, &b->stopping) && b->stopping;
+    }
+    int fd = b->held[0];
+    memmove(b->held, b->held + 1, --b->nheld * sizeof *b->held);
+    return fd;
+}
+
 static void *run(void *arg)
 {
     struct tsm_backup *b = arg;
     bool goes_on = true;
     while (goes_on) {
-        int fd = tsm_sockets_accept(&b->opt.sockets);
+        int fd = next_client(b);
         goes_on = set_connection(b, fd);
         if (fd < 0) {
             if (goes_on && errno != EINTR && errno != ECONNABORTED)
@@ -409,8 +458,11 @@ struct tsm_backup *tsm_backup_start(const struct tsm_backup_options *opt)
     b->opt = *opt;
     b->connection = -1;
     pthread_mutex_init(&b->mutex, NULL);
-    if (tsm_job_start(&b->thread, run, b, NULL) == TSM_OK)
+    b->wake = eventfd(0, EFD_CLOEXEC);
+    if (b->wake >= 0 && tsm_job_start(&b->thread, run, b, NULL) == TSM_OK)
         return b;
+    if (b->wake >= 0)
+        close(b->wake);
     opt->log(opt->log_ctx, "no thread for influxd backup");
     tsm_sockets_close(&opt->sockets);
     tsm_free(b);
@@ -442,22 +494,30 @@ bool tsm_backup_stop(struct tsm_backup *b)
         return true;
     pthread_mutex_lock(&b->mutex);
     b->stopping = true;
-    bool took_all = accept_waiting(&b->opt.sockets, waiting, &n);
-    tsm_sockets_shut(&b->opt.sockets);
+    (void)eventfd_write(b->wake, 1); /* fails only if its counter overflows */
     if (b->connection >= 0 && !brings_shard(b->connection, MSG_DONTWAIT))
         shutdown(b->connection, SHUT_RDWR);
     pthread_mutex_unlock(&b->mutex);
     tsm_job_stop(&b->thread);
+    bool took_all = accept_waiting(&b->opt.sockets, waiting, &n);
     for (size_t i = 0; i < n; i++) {
         serve_at_stop(b, waiting[i]);
         close(waiting[i]);
     }
-    bool complete = !b->lost && (took_all || !b->restores.meta.ndatabases);
+    for (size_t i = 0; i < b->nheld; i++) {
+        fail_client(b->held[i]);
+        close(b->held[i]);
+    }
+    /* The port still listens, which shows whether the client of a restore has more to send. */
+    bool complete = !b->lost &&
+                    (!b->restore.ends || (took_all && await_client(b, -1) == 0 &&
+                                          tsm_restore_end(&b->opt, &b->restore, &b->stopping)));
     if (!complete)
         b->opt.log(b->opt.log_ctx, "restore: not complete: drop its databases, and restore again");
     pthread_mutex_destroy(&b->mutex);
     tsm_sockets_close(&b->opt.sockets);
-    tsm_restores_release(&b->restores);
+    close(b->wake);
+    tsm_restore_release(&b->restore);
     tsm_free(b);
     return complete;
 }

@@ -10,7 +10,7 @@
  *   0  the files of a shard that were written after a given time, as a tar archive
  *   5  the same with the blocks of a range of time: -start and -end
  *   6  makes the databases of a backup. Behind the JSON are the bytes of its meta.db. Answer:
- *      0x59590101, a number of pairs, and for each the number of a shard in the backup and here
+ *      0x59590101, a number of pairs, and for each the number of a shard in the backup and for request 7
  *   7  takes in the points of a shard. Instead of JSON there are the shard's number (64 bits) and a
  *      tar archive. There is no answer
  *
@@ -45,7 +45,8 @@ struct tsm_backup_options {
 
 struct tsm_backup;
 
-/* Serves one request at a time, on a thread of its own. */
+/* Serves one request at a time, on a thread of its own. While a restore is under way, all but its
+ * shards wait. */
 struct tsm_backup *tsm_backup_start(const struct tsm_backup_options *opt);
 /* Stores the shards that a restore has sent, and returns false if that fails. The clients of other
  * requests see an error. NULL is allowed. */

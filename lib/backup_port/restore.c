@@ -8,6 +8,7 @@
 
 #include "backup/borders.h"
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/num.h"
 #include "base/pack.h"
@@ -15,6 +16,7 @@
 #include "base/wait.h"
 #include "influxql/ast.h"
 #include "backup_port/shard_archive.h"
+#include "meta/restoring.h"
 #include "query/change/change.h"
 #include "query/context/downsampled.h"
 #include "store/disk/data_dir.h"
@@ -22,57 +24,67 @@
 #include "store/inspect/export.h"
 #include "base/banned.h"
 
-enum { PIECE = 256 << 10, TRIES = 600, PAUSE_MS = 100, SECONDS_AT_STOP = 5 };
+enum { PIECE = 256 << 10, PAUSE_MS = 100, SECONDS = 60, SECONDS_AT_STOP = 5 };
 
-#define RESTORE_PAUSE (10 * TSM_MINUTE) /* after which a restore counts as ended */
-#define INCREMENT_PAUSE TSM_MINUTE
-
-/* ---- awaited shards -------------------------------------------------------------------------- */
-
-struct tsm_awaited_shard {
-    char *database;
-    uint64_t number;
-    int64_t end; /* monotonic; INT64_MAX until it has come */
-};
-
-static void forget_shards(struct tsm_restores *all)
-{
-    while (all->n)
-        tsm_free(all->shards[--all->n].database);
-}
-
-void tsm_restores_release(struct tsm_restores *all)
-{
-    forget_shards(all);
-    tsm_free(all->shards);
-    tsm_meta_release(&all->meta);
-}
-
-/* A shard is awaited once. But a backup of the legacy format sends its increments right after it.
- * Returns NULL if it is not awaited. */
-static struct tsm_awaited_shard *take_awaited(struct tsm_restores *all, struct tsm_str database,
-                                              uint64_t number)
-{
-    struct tsm_awaited_shard *found = NULL;
-    for (size_t i = 0; i < all->n; i++)
-        if (all->shards[i].number == number && tsm_monotonic() < all->shards[i].end &&
-            tsm_str_eq(tsm_str_of(all->shards[i].database), database))
-            found = &all->shards[i];
-    for (size_t i = 0; found && i < all->n; i++)
-        if (&all->shards[i] != found && all->shards[i].end < INT64_MAX &&
-            strcmp(all->shards[i].database, found->database) == 0)
-            all->shards[i].end = 0;
-    return found;
-}
-
-/* ---- databases ------------------------------------------------------------------------------- */
+/* The silence that ends a restore: after all shards of the backup's catalog, and after fewer. */
+static constexpr int64_t SHORT_SILENCE = 500 * TSM_MSEC;
+static constexpr int64_t LONG_SILENCE = 5 * TSM_SEC;
 
 /* The policies of a database of the backup that are wanted, and its new name. */
-struct target {
+struct tsm_restore_target {
     const struct tsm_database *from;
     struct tsm_str database, rp, new_rp; /* rp empty: all of them, with their names */
     bool all_shards;                     /* The backup is not that of one group of several. */
+    bool marked;                         /* This restore has set the mark, and not taken it off. */
+    bool failed;                         /* The mark stays. */
+    size_t missing;                      /* live shards that have not come */
 };
+
+struct tsm_restore_shard {
+    struct tsm_restore_target *target;
+    struct tsm_str rp; /* its new name */
+    uint64_t number;   /* in the backup */
+    bool missing;
+};
+
+void tsm_restore_release(struct tsm_restore *r)
+{
+    tsm_free(r->targets);
+    tsm_free(r->shards);
+    tsm_meta_release(&r->meta);
+    *r = (struct tsm_restore){};
+}
+
+static void await_more(struct tsm_restore *r)
+{
+    bool lacks = false;
+    for (size_t i = 0; i < r->ntargets; i++)
+        lacks |= r->targets[i].missing > 0;
+    r->ends = tsm_monotonic() + (lacks ? LONG_SILENCE : SHORT_SILENCE);
+}
+
+static void log_and_free(const struct tsm_backup_options *opt, char *text)
+{
+    opt->log(opt->log_ctx, text);
+    tsm_free(text);
+}
+
+#define SAY(opt, t, format, ...)                                                   \
+    log_and_free(opt, tsm_asprintf("restore: %.*s: " format, (int)(t)->database.n, \
+                                   (t)->database.p __VA_OPT__(, ) __VA_ARGS__))
+
+/* Whether to repeat a step that began at a monotonic time and has failed; pauses before. A leader
+ * may change meanwhile, and a disk may be full for a while. */
+static bool tries_again(int rc, int64_t began, const atomic_bool *stopping)
+{
+    int64_t patience = stopping && atomic_load(stopping) ? SECONDS_AT_STOP : SECONDS;
+    if (!tsm_is_passing(rc) || tsm_monotonic() - began > patience * TSM_SEC)
+        return false;
+    tsm_sleep(PAUSE_MS * TSM_MSEC, nullptr);
+    return true;
+}
+
+/* ---- databases ------------------------------------------------------------------------------- */
 
 static void add_policy(struct tsm_buf *out, const struct tsm_rp *rp)
 {
@@ -100,10 +112,30 @@ static int change(const struct tsm_backup_options *opt, struct tsm_buf *text,
     return rc;
 }
 
-/* The protocol has no last step, so the query comes before the points. Restored shards stay for a
- * week, and are swept again before they go. influxd's backups lack `expired`. */
-static int resume_downsampling(const struct tsm_backup_options *opt, const struct target *t,
-                               const struct tsm_rp *rp, struct tsm_err *err)
+static int set_mark(const struct tsm_backup_options *opt, struct tsm_restore_target *t, bool on,
+                    const atomic_bool *stopping, struct tsm_err *err)
+{
+    struct tsm_buf text = {};
+    const int64_t began = tsm_monotonic();
+    int rc;
+    do {
+        tsm_buf_printf(&text, "%s RETENTION POLICY " TSM_RESTORING_POLICY " ON ",
+                       on ? "CREATE" : "DROP");
+        tsm_quote_ident(&text, t->database);
+        tsm_buf_puts(&text, on ? " DURATION INF REPLICATION 1" : "");
+        rc = change(opt, &text, nullptr, err);
+    } while (tries_again(rc, began, stopping));
+    tsm_buf_release(&text);
+    t->marked = rc == TSM_OK ? on : t->marked;
+    return rc;
+}
+
+/* The query comes before the points, so that a database has it that the user accepts unfinished.
+ * Restored shards stay for a week, and are swept again before they go. influxd's backups lack
+ * `expired`. */
+static int resume_downsampling(const struct tsm_backup_options *opt,
+                               const struct tsm_restore_target *t, const struct tsm_rp *rp,
+                               struct tsm_err *err)
 {
     const struct tsm_backend *b = opt->service->backend;
     struct tsm_downsampled d;
@@ -121,8 +153,20 @@ static int resume_downsampling(const struct tsm_backup_options *opt, const struc
     return rc;
 }
 
-/* The first policy is made with its database. */
-static int create(const struct tsm_backup_options *opt, const struct target *t, struct tsm_err *err)
+static void tell_left_out(const struct tsm_backup_options *opt, const struct tsm_restore_target *t)
+{
+    for (size_t i = 0; i < t->from->ncontinuous; i++) {
+        const struct tsm_continuous *q = &t->from->continuous[i];
+        struct tsm_downsampled d;
+        if (t->rp.n || !tsm_downsampled_find(t->from, tsm_meta_rp(t->from, q->name), &d) ||
+            d.query != q)
+            SAY(opt, t, "a continuous query is left out: %.*s", (int)q->query.n, q->query.p);
+    }
+}
+
+/* The first policy is made with its database. As its default, the mark would get clients' points. */
+static int create(const struct tsm_backup_options *opt, struct tsm_restore_target *t,
+                  struct tsm_err *err)
 {
     struct tsm_buf text = {0};
     const struct tsm_rp *first = t->rp.n         ? tsm_meta_rp(t->from, t->rp)
@@ -137,6 +181,8 @@ static int create(const struct tsm_backup_options *opt, const struct target *t, 
         tsm_quote_ident(&text, t->new_rp.n ? t->new_rp : first->name);
     }
     int rc = change(opt, &text, first, err);
+    if (rc == TSM_OK)
+        rc = set_mark(opt, t, true, nullptr, err);
     for (size_t i = 1; i < t->from->nrps && rc == TSM_OK && !t->rp.n; i++) {
         tsm_buf_puts(&text, "CREATE RETENTION POLICY ");
         tsm_quote_ident(&text, t->from->rps[i].name);
@@ -149,30 +195,32 @@ static int create(const struct tsm_backup_options *opt, const struct target *t, 
     }
     for (size_t i = 0; i < t->from->nrps && rc == TSM_OK && !t->rp.n; i++)
         rc = resume_downsampling(opt, t, &t->from->rps[i], err);
+    if (rc == TSM_OK)
+        tell_left_out(opt, t);
+    if (rc == TSM_OK && t->failed)
+        SAY(opt, t, "the backup was made while this database was half restored");
     tsm_buf_release(&text);
     return rc;
 }
 
-/* The numbers of the shards: they keep them, as each comes with the names of its place. */
-static uint64_t add_shards(const struct target *t, struct tsm_restores *all, struct tsm_buf *out)
+static void add_shards(struct tsm_restore_target *t, struct tsm_restore *r)
 {
-    uint64_t n = 0;
     for (size_t i = 0; i < t->from->nrps; i++) {
         const struct tsm_rp *rp = &t->from->rps[i];
         for (size_t k = 0; k < rp->ngroups && (!t->rp.n || tsm_str_eq(t->rp, rp->name)); k++)
-            for (size_t j = 0; j < rp->groups[k].nshards; j++, n++) {
-                tsm_pack_be64(out, rp->groups[k].shards[j]);
-                tsm_pack_be64(out, rp->groups[k].shards[j]);
-                TSM_GROW(all->shards, all->n + 1, all->cap);
-                all->shards[all->n++] = (struct tsm_awaited_shard){
-                    tsm_strndup(t->database.p, t->database.n), rp->groups[k].shards[j], INT64_MAX};
+            for (size_t j = 0; j < rp->groups[k].nshards; j++) {
+                const bool live = !rp->groups[k].deleted_at;
+                TSM_GROW(r->shards, r->nshards + 1, r->capshards);
+                r->shards[r->nshards++] = (struct tsm_restore_shard){
+                    t, t->new_rp.n ? t->new_rp : rp->name, rp->groups[k].shards[j], live};
+                t->missing += live;
             }
     }
-    return n;
 }
 
 /* Whether it can be made. */
-static int check(const struct tsm_meta *here, const struct target *t, struct tsm_err *err)
+static int check(const struct tsm_meta *here, const struct tsm_restore_target *t,
+                 struct tsm_err *err)
 {
     if (t->rp.n && !tsm_meta_rp(t->from, t->rp))
         return tsm_err_set(err, TSM_ENOTFOUND, "the backup has no retention policy %.*s",
@@ -183,28 +231,32 @@ static int check(const struct tsm_meta *here, const struct target *t, struct tsm
     return TSM_OK;
 }
 
-static int choose(const struct tsm_meta *backup, const struct tsm_restore_names *names,
-                  struct target *targets, size_t *n, struct tsm_err *err)
+static int choose(struct tsm_meta *backup, const struct tsm_restore_names *names,
+                  struct tsm_restore_target *targets, size_t *n, struct tsm_err *err)
 {
     struct tsm_str name = tsm_str_of(names->database), new_name = tsm_str_of(names->new_database);
+    struct tsm_arena *a = &backup->arena;
     *n = 0;
     for (size_t i = 0; i < backup->ndatabases; i++) {
         const struct tsm_database *db = &backup->databases[i];
         if (name.n ? !tsm_str_eq(name, db->name) : tsm_str_eq(db->name, TSM_STR("_internal")))
             continue;
-        targets[(*n)++] = (struct target){
+        targets[(*n)++] = (struct tsm_restore_target){
             .from = db,
-            .database = name.n && new_name.n ? new_name : db->name,
-            .rp = tsm_str_of(name.n ? names->rp : ""),
-            .new_rp = tsm_str_of(name.n && *names->rp ? names->new_rp : ""),
+            .database = name.n && new_name.n ? tsm_arena_str(a, new_name) : db->name,
+            .rp = tsm_arena_str(a, tsm_str_of(name.n ? names->rp : "")),
+            .new_rp = tsm_arena_str(a, tsm_str_of(name.n && *names->rp ? names->new_rp : "")),
             .all_shards = backup->map.ngroups <= 1,
+            .failed = tsm_is_restoring(db),
         };
+        (void)tsm_meta_drop_rp(backup, db->name,
+                               TSM_STR(TSM_RESTORING_POLICY)); /* if it is there */
     }
     return *n ? TSM_OK : tsm_err_set(err, TSM_ENOTFOUND, "the backup has no database %s", name.p);
 }
 
-static int make_all(const struct tsm_backup_options *opt, const struct target *targets, size_t n,
-                    struct tsm_err *err)
+static int make_all(const struct tsm_backup_options *opt, struct tsm_restore_target *targets,
+                    size_t n, struct tsm_err *err)
 {
     const struct tsm_backend *b = opt->service->backend;
     const struct tsm_meta *here;
@@ -222,31 +274,73 @@ static int make_all(const struct tsm_backup_options *opt, const struct target *t
 }
 
 int tsm_restore_meta(const struct tsm_backup_options *opt, const struct tsm_restore_names *names,
-                     struct tsm_str meta, struct tsm_restores *all, struct tsm_buf *out,
+                     struct tsm_str meta, struct tsm_restore *r, struct tsm_buf *out,
                      struct tsm_err *err)
 {
-    struct tsm_buf pairs = {0};
-    uint64_t npairs = 0;
-    size_t n = 0;
-    struct tsm_meta *backup = &all->meta;
-    if (tsm_monotonic() >= all->end)
-        forget_shards(all);
-    tsm_meta_release(backup);
-    int rc = tsm_meta_decode((const uint8_t *)meta.p, meta.n, backup, err);
-    struct target *targets = tsm_calloc(backup->ndatabases + 1, sizeof *targets);
+    TSM_ASSERT(!r->ends);
+    tsm_restore_release(r);
+    r->first_number = tsm_write_id_sender() / 2;
+    int rc = tsm_meta_decode((const uint8_t *)meta.p, meta.n, &r->meta, err);
+    r->targets = tsm_calloc(r->meta.ndatabases + 1, sizeof *r->targets);
     if (rc == TSM_OK)
-        rc = choose(backup, names, targets, &n, err);
+        rc = choose(&r->meta, names, r->targets, &r->ntargets, err);
     if (rc == TSM_OK)
-        rc = make_all(opt, targets, n, err);
-    for (size_t i = 0; i < n && rc == TSM_OK; i++)
-        npairs += add_shards(&targets[i], all, &pairs);
-    all->end = tsm_monotonic() + RESTORE_PAUSE;
+        rc = make_all(opt, r->targets, r->ntargets, err);
+    for (size_t i = 0; i < r->ntargets && rc == TSM_OK; i++)
+        add_shards(&r->targets[i], r);
     tsm_pack_be64(out, TSM_BACKUP_MAGIC);
-    tsm_pack_be64(out, npairs);
-    tsm_buf_add(out, pairs.data, pairs.len);
-    tsm_buf_release(&pairs);
-    tsm_free(targets);
+    tsm_pack_be64(out, r->nshards);
+    for (size_t i = 0; i < r->nshards; i++) {
+        tsm_pack_be64(out, r->shards[i].number);
+        tsm_pack_be64(out, r->first_number + i);
+    }
+    if (rc == TSM_OK)
+        await_more(r);
     return rc;
+}
+
+/* A shard may come after the restore seemed to have ended. And a user may have taken the mark off,
+ * or dropped the database. */
+static int need_mark(const struct tsm_backup_options *opt, struct tsm_restore_target *t,
+                     const atomic_bool *stopping, struct tsm_err *err)
+{
+    const struct tsm_backend *b = opt->service->backend;
+    const struct tsm_meta *m;
+    if (!t->marked)
+        return set_mark(opt, t, true, stopping, err);
+    int rc = b->meta(b->ctx, &m, err);
+    if (rc == TSM_OK && !tsm_is_restoring(tsm_meta_database(m, t->database)))
+        rc = tsm_err_set(err, TSM_EQUERY, "the database was dropped or accepted meanwhile");
+    tsm_meta_unref(m);
+    return rc;
+}
+
+bool tsm_restore_end(const struct tsm_backup_options *opt, struct tsm_restore *r,
+                     const atomic_bool *stopping)
+{
+    const struct tsm_service *s = opt->service;
+    struct tsm_err err;
+    bool whole = true;
+    /* A backup that runs must not find a catalog without the mark, and files without the points.
+     * If this flush fails, so does that of the backup. */
+    if (s->flush)
+        (void)s->flush(s->ctx, &err);
+    for (struct tsm_restore_target *t = r->targets; t < r->targets + r->ntargets; t++) {
+        if (!t->marked && !t->failed)
+            continue;
+        if (!t->failed && set_mark(opt, t, false, stopping, &err) != TSM_OK)
+            SAY(opt, t, "%s", err.msg);
+        if (t->marked || t->failed)
+            SAY(opt, t, "not complete: drop the database, and restore it again");
+        else if (t->missing)
+            SAY(opt, t, "finished, without %zu shards that influxd restore has not sent",
+                t->missing);
+        else
+            SAY(opt, t, "finished");
+        whole &= !t->marked && !t->failed;
+    }
+    r->ends = 0;
+    return whole;
 }
 
 /* ---- points ---------------------------------------------------------------------------------- */
@@ -258,21 +352,23 @@ struct shard_run {
     uint64_t shard; /* its number there */
     int fd;
     uint8_t *piece;
+    bool cut; /* The connection has ended within the archive. */
     struct tsm_str database, rp;
-    uint64_t lost;
+    uint64_t lines, lost;
     char cause[200]; /* why the first one was lost */
 };
 
 static la_ssize_t on_read(struct archive *archive, void *ctx, const void **p)
 {
-    const struct shard_run *run = ctx;
+    struct shard_run *run = ctx;
     ssize_t n;
     (void)archive;
     do
         n = recv(run->fd, run->piece, PIECE, 0);
     while (n < 0 && errno == EINTR);
     *p = run->piece;
-    return n;
+    run->cut = n <= 0;
+    return n > 0 ? n : -1; /* libarchive would take an end between two files for that of all. */
 }
 
 static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
@@ -284,26 +380,19 @@ static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char 
         snprintf(run->cause, sizeof run->cause, "%s", cause);
 }
 
-/* A leader may change meanwhile, and a disk may be full for a while. Points that are stored twice
- * are the same points. */
+/* Points that are stored twice are the same points. */
 static int write_points(void *ctx, struct tsm_str text, struct tsm_err *err)
 {
     struct shard_run *run = ctx;
     const struct tsm_backend *b = run->opt->service->backend;
     struct tsm_line_options lines = {.unit = 1, .now = tsm_now()};
     struct tsm_points points = {0};
-    int rc = TSM_EBUSY;
+    int rc;
     tsm_line_parse(text, &lines, &points, on_reject, run);
     int64_t began = tsm_monotonic();
-    for (int i = 0; tsm_is_passing(rc) && i < TRIES; i++) {
-        if (i)
-            tsm_sleep(PAUSE_MS * TSM_MSEC, NULL);
-        if (atomic_load(run->stopping) && tsm_monotonic() - began > SECONDS_AT_STOP * TSM_SEC) {
-            rc = tsm_err_set(err, TSM_ECLOSING, "shutting down");
-            break;
-        }
+    do
         rc = b->restore(b->ctx, run->database, run->rp, &points, on_reject, run, err);
-    }
+    while (tries_again(rc, began, run->stopping));
     tsm_points_release(&points);
     return rc;
 }
@@ -322,6 +411,8 @@ static int receive_files(struct shard_run *run, const char *dir, struct tsm_unpa
              ? tsm_shard_archive_read(run->opt->fs, &api, a, dir, u, err)
              : tsm_err_set(err, TSM_ARCHIVE_FAULT, "%s", api.error_string(a));
     api.read_free(a);
+    if (rc != TSM_OK && run->cut)
+        rc = tsm_err_set(err, TSM_EPIPE, "the client left before its archive was complete");
     tsm_free(run->piece);
     return rc;
 }
@@ -348,8 +439,9 @@ static int write_shard(const struct shard_run *run, struct tsm_export *e, struct
     return rc;
 }
 
-/* name: db/rp/shard */
-static int store_points(struct shard_run *run, const char *dir, char *name, struct tsm_err *err)
+/* name: the shard's folder in the archive */
+static int store_points(struct shard_run *run, const char *dir, const char *name,
+                        struct tsm_err *err)
 {
     struct tsm_export e = {.jobs = 1,
                            .tmin = INT64_MIN,
@@ -358,55 +450,66 @@ static int store_points(struct shard_run *run, const char *dir, char *name, stru
                            .reject = on_reject,
                            .ctx = run};
     struct tsm_shard *shard;
-    struct tsm_buf said = {0};
     char *data = tsm_path_join(dir, "data"), *path = tsm_path_join(data, name);
-    char *rp = strchr(name, '/') + 1, *number = strchr(rp, '/') + 1;
-    run->database = tsm_str(name, (size_t)(rp - name) - 1);
-    run->rp = tsm_str(rp, (size_t)(number - rp) - 1);
     int rc = tsm_shard_open(run->opt->fs, path, NULL, NULL, &shard, err);
     if (rc == TSM_OK) {
         rc = write_shard(run, &e, shard, err);
         tsm_shard_close(shard);
     }
-    tsm_buf_printf(&said, "restore: shard %s: %llu lines are stored", name,
-                   (unsigned long long)(e.lines - run->lost));
-    if (run->lost)
-        tsm_buf_printf(&said, ", %llu are not: %s", (unsigned long long)run->lost, run->cause);
-    if (rc == TSM_OK)
-        run->opt->log(run->opt->log_ctx, tsm_buf_cstr(&said));
-    tsm_buf_release(&said);
+    if (rc == TSM_OK && run->lost)
+        rc = tsm_err_set(err, TSM_EQUERY, "%llu lines are rejected: %s",
+                         (unsigned long long)run->lost, run->cause);
+    run->lines = e.lines;
     tsm_free(path);
     tsm_free(data);
     return rc;
 }
 
-int tsm_restore_shard(const struct tsm_backup_options *opt, struct tsm_restores *all, int fd,
-                      bool trusted, const atomic_bool *stopping, struct tsm_err *err)
+static int take_shard(struct shard_run *run, struct tsm_restore_target *t, struct tsm_err *err)
 {
-    struct shard_run run = {.opt = opt, .stopping = stopping, .backup = &all->meta, .fd = fd};
+    const struct tsm_backup_options *opt = run->opt;
     struct tsm_unpacked u = {0}; /* influxd's index in the archive is left out */
     char *dir = tsm_path_join(opt->dir, "tsmkit-restore.tmp");
-    uint8_t number[8] = {0}; /* the names in the archive have it, too */
-    int rc = recv(fd, number, sizeof number, MSG_WAITALL) == sizeof number
-                 ? tsm_fs_remove_tree(opt->fs, dir, err)
-                 : tsm_err_set(err, TSM_EPIPE, "the client left before its request was complete");
-    run.shard = tsm_get_be64(number);
+    int rc = need_mark(opt, t, run->stopping, err);
     if (rc == TSM_OK)
-        rc = receive_files(&run, dir, &u, err);
-    char *name = tsm_buf_cstr(&u.shard);
-    struct tsm_awaited_shard *awaited = take_awaited(all, tsm_str(name, strcspn(name, "/")),
-                                                     run.shard);
+        rc = tsm_fs_remove_tree(opt->fs, dir, err);
+    if (rc == TSM_OK)
+        rc = receive_files(run, dir, &u, err);
     if (rc == TSM_OK && u.files)
-        rc = trusted || awaited
-                 ? store_points(&run, dir, name, err)
-                 : tsm_err_set(err, TSM_EACCESS,
-                               "refused a shard of an unknown user: no restore awaits it");
-    if (trusted || (awaited && awaited->end == INT64_MAX))
-        all->end = tsm_monotonic() + RESTORE_PAUSE;
-    if (awaited)
-        awaited->end = tsm_monotonic() + INCREMENT_PAUSE;
+        rc = store_points(run, dir, tsm_buf_cstr(&u.shard), err);
     tsm_fs_remove_tree(opt->fs, dir, NULL);
     tsm_buf_release(&u.shard);
     tsm_free(dir);
     return rc;
+}
+
+int tsm_restore_shard(const struct tsm_backup_options *opt, struct tsm_restore *r, int fd,
+                      const atomic_bool *stopping, struct tsm_err *err)
+{
+    uint8_t number[8];
+    if (recv(fd, number, sizeof number, MSG_WAITALL) != sizeof number)
+        return tsm_err_set(err, TSM_EPIPE, "the client left before its request was complete");
+    const uint64_t i = tsm_get_be64(number) - r->first_number;
+    if (i >= r->nshards)
+        return tsm_err_set(err, TSM_EACCESS, "refused a shard: no restore awaits it");
+    struct tsm_restore_shard *s = &r->shards[i];
+    struct tsm_restore_target *t = s->target;
+    struct shard_run run = {.opt = opt,
+                            .stopping = stopping,
+                            .backup = &r->meta,
+                            .shard = s->number,
+                            .fd = fd,
+                            .database = t->database,
+                            .rp = s->rp};
+    int rc = take_shard(&run, t, err);
+    t->failed |= rc != TSM_OK;
+    t->missing -= s->missing;
+    s->missing = false;
+    await_more(r);
+    if (rc != TSM_OK)
+        return tsm_err_wrap(err, rc, "%.*s: shard %llu", (int)t->database.n, t->database.p,
+                            (unsigned long long)s->number);
+    SAY(opt, t, "shard %llu: %llu lines are stored", (unsigned long long)s->number,
+        (unsigned long long)run.lines);
+    return TSM_OK;
 }

@@ -186,7 +186,8 @@ static int run_statement(void *node, const struct tsm_query_options *opt, struct
     bool tried = rc == TSM_OK;
     if (tried)
         rc = tsm_query_run(&query, text, sink, NULL, err);
-    if (rc == TSM_EQUERY && (must_stop(n) || err->reason == TSM_REASON_GROUP_AWAY))
+    if (rc == TSM_EQUERY && (must_stop(n) || err->reason == TSM_REASON_GROUP_AWAY ||
+                             err->reason == TSM_REASON_RESTORING))
         rc = TSM_EBUSY;
     if (tried && tsm_is_passing(rc))
         n->continuous_failed_at = tsm_monotonic();

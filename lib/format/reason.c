@@ -35,6 +35,7 @@ static const struct {
     [TSM_REASON_NO_LOGIN] = {"no-login", 0, 0, ""},
     [TSM_REASON_EXISTENCE] = {"existence", 0, 0, ""},
     [TSM_REASON_UNFINISHED] = {"unfinished", 0, 0, ""},
+    [TSM_REASON_RESTORING] = {"restoring", 0, 0, ""},
 };
 
 /* The first row that fits counts. Messages quote names, so `words` must begin the message, or with

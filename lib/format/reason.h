@@ -44,6 +44,7 @@ enum tsm_reason {
     TSM_REASON_NO_LOGIN,
     TSM_REASON_EXISTENCE,  /* Something else that a statement names is missing, or exists. */
     TSM_REASON_UNFINISHED, /* A query ends in the middle of a statement. */
+    TSM_REASON_RESTORING,  /* A restore has not finished the database. */
 };
 
 struct tsm_warning {

@@ -17,6 +17,7 @@
 #include "query/exec/source.h"
 #include "query/show/show_merge.h"
 #include "query/context/rows_stream.h"
+#include "query/restoring.h"
 #include "base/banned.h"
 
 struct machine {
@@ -225,6 +226,10 @@ static int renew_for(struct scope *s, const struct tsm_source *list, size_t n,
     s->moved = false;
     if (refused || !are_placed(s->meta, list, n, database))
         rc = renew(s, true, &cause);
+    /* The statement may have checked an older catalog than this one. */
+    if (rc == TSM_OK && strcmp(before, s->map) != 0 &&
+        tsm_restoring_check(s->meta, list, n, database, &cause) != TSM_OK)
+        return tsm_err_set(err, TSM_EMOVED, "%s", cause.msg);
     return rc == TSM_OK ? rc
                         : TSM_FAIL(err, rc, cause.reason, "%s%s", cause.msg,
                                    refused ? ""

@@ -19,6 +19,7 @@
 #include "query/exec/into.h"
 #include "query/exec/explain.h"
 #include "influxql/parser.h"
+#include "query/restoring.h"
 #include "query/show/show.h"
 
 #include "base/banned.h"
@@ -227,6 +228,7 @@ static int find_borders(const struct tsm_query_options *opt, struct tsm_str data
     own.control = NULL;
     own.ran = NULL;
     own.gives_way = NULL;
+    own.reads_unfinished = true; /* A restore brings its downsampling before it ends. */
     int rc = opt->find_borders(&own, err);
     return rc ? tsm_err_wrap(err, rc, "done, but repeat it, or queries may miss downsampled times")
               : rc;
@@ -371,9 +373,12 @@ static int run_settled(struct tsm_query_ctx *q, const struct tsm_statement *st, 
     for (int64_t pause = 0;; pause += TSM_MSEC) {
         int rc = tsm_control_check(c->control, 0, err);
         if (rc == TSM_OK)
+            rc = tsm_restoring_await(q, st, err);
+        if (rc == TSM_OK)
             rc = tsm_query_ctx_check(q, run_statement(q, st, &c->base, err), err);
         if (rc != TSM_EMOVED || c->begun || q->opt->group || tsm_monotonic() > until)
             return rc;
+        tsm_query_ctx_forget(q); /* The newer catalog may tell of a restore. */
         tsm_sleep(pause, NULL);
     }
 }

@@ -192,7 +192,7 @@ all_kinds() {
     serve
     tsm-cluster -d data backup saved
     influxd backup -portable -host "127.0.0.1:$relay" -db db portable
-    tsm-query -d data 'CREATE DATABASE one WITH NAME restoring;
+    tsm-query -d data 'CREATE DATABASE one WITH NAME unfinished_restore;
         CREATE RETENTION POLICY autogen ON one DURATION INF REPLICATION 1 SHARD DURATION 1d'
     tsm-cluster -d data restore saved db one # goes on after an interruption
     influxd restore -portable -host "127.0.0.1:$relay" -db db -newdb two portable

@@ -742,7 +742,7 @@ is_whole() {
     [[ $(ask_all 0 'SHOW DATABASES') != *'"old"'* ]]
     run -1 tsm-cluster -H "$(url 1)" restore backup x other
     [[ $output == *"already"* ]]
-    ask_all 0 'CREATE DATABASE old WITH NAME restoring' # as an interrupted run leaves it
+    ask_all 0 'CREATE DATABASE old WITH NAME unfinished_restore' # as an interrupted run leaves it
     all_applied
     run -0 tsm-cluster -H "$(url 1)" restore backup x old
     [[ $output == *"old: 18 rows"*"its policy p keeps everything; that of the backup kept 3h"* ]]

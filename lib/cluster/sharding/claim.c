@@ -48,6 +48,7 @@ int tsm_node_claim(struct tsm_sharding *n, uint64_t group,
                                       .database = m->databases[i].name,
                                       .now = tsm_now(),
                                       .jobs = 1,
+                                      .reads_unfinished = true,
                                       .memory = (size_t)MEMORY_MB << 20,
                                       .control = n->control};
         rc = tsm_query_run(&o, TSM_STR("SHOW MEASUREMENTS"), &reader.sink, NULL, err);

@@ -7,7 +7,7 @@ from pathlib import Path
 from backups import FolderBackup, InfluxdBackup, PoolBackup
 from checks import export
 from machine import expect
-from model import compare
+from model import compare, parse
 from registry import BACKUP, FOLDER_BACKUP, POINTS, POOL_BACKUP, SERVERS, TAILS, operation
 
 from . import data
@@ -177,6 +177,22 @@ def restore_database(w, rng):
     w.machine.run("tsm-cluster", *options, "restore", backup.path, db, new)
     w.model.policies |= {(new, rp) for name, rp in backup.model.policies if name == db}
     w.model.points |= {k._replace(db=new): v for k, v in backup.model.points.items() if k.db == db}
+    return True
+
+
+@operation(POINTS, sites=SERVERS)
+def restore_by_influxd(w, rng):
+    """Another member is read as soon as the command has ended."""
+    backup = InfluxdBackup(w, w.machine.path("portable").name)
+    w.machine.run(*backup.command())
+    db, new = rng.choice(sorted(w.model.points)).db, w.machine.path("side").name
+    options = "-portable", "-host", w.site.next_node().backup, "-db", db, "-newdb", new
+    w.machine.run("influxd", "restore", *options, backup.path)
+    url = f"http://127.0.0.1:{w.site.next_node().port}"
+    found = parse(w.machine.run("tsm-inspect", "export", "--header", "-b", new, url).out)
+    wanted = {k._replace(db=new): v for k, v in w.model.points.items() if k.db == db}
+    compare("a database from influxd restore", found, wanted)
+    w.site.query(f'DROP DATABASE "{new}"')
     return True
 
 
