@@ -338,14 +338,9 @@ static int list_legacy(struct listing *l, struct tsm_err *err)
 {
     struct tsm_influx_part part;
     int rc = TSM_OK;
-    for (size_t i = 0; i < l->names.n && rc == TSM_OK; i++) {
-        const char *name = l->names.names[i];
-        if (parse_legacy(name, &part))
-            add_part(l, name, part);
-        else if (tsm_has_suffix(name, ".pending"))
-            rc = tsm_verify_report(l->v, TSM_FINDING_FAULT, err,
-                                   "%s/%s: influxd backup did not finish", l->dir, name);
-    }
+    for (size_t i = 0; i < l->names.n; i++)
+        if (parse_legacy(l->names.names[i], &part))
+            add_part(l, l->names.names[i], part);
     tsm_sort(l->b->parts, l->b->n, sizeof *l->b->parts, by_shard);
     for (size_t i = 0; i < l->b->n && rc == TSM_OK; i++) {
         const struct tsm_influx_part *p = &l->b->parts[i];
@@ -370,6 +365,11 @@ int tsm_influx_backup_list(struct tsm_verify *v, const char *dir, bool increment
                          "%s: is not a backup of influxd, nor a directory of InfluxDB 2", dir);
     b->of_buckets = has_buckets(&l.names);
     l.listed = tsm_calloc(l.names.n + 1, sizeof *l.listed);
+    /* A failed backup of one database has a manifest, too. Only this file gives it away. */
+    for (size_t i = 0; i < l.names.n && rc == TSM_OK && !b->of_buckets; i++)
+        if (tsm_has_suffix(l.names.names[i], ".pending"))
+            rc = tsm_verify_report(v, TSM_FINDING_FAULT, err,
+                                   "%s/%s: influxd backup did not finish", dir, l.names.names[i]);
     if (rc == TSM_OK)
         rc = b->of_buckets ? list_buckets(&l, err)
              : b->portable ? list_portable(&l, incremental, err)

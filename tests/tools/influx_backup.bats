@@ -126,6 +126,12 @@ sum_is() {
     both 5 meta.db
 }
 
+@test "a portable backup that has failed at a shard is refused, although it has a manifest" {
+    take portable
+    touch backup/db.autogen.00003.00.pending
+    both 5 'influxd backup did not finish'
+}
+
 @test "more than 100 legacy backups in one folder all count" {
     take legacy
     mv backup/db.autogen.00001.01 backup/db.autogen.00001.100
