@@ -196,8 +196,7 @@ all_kinds() {
         CREATE RETENTION POLICY autogen ON one DURATION INF REPLICATION 1 SHARD DURATION 1d'
     tsm-cluster -d data restore saved db one # goes on after an interruption
     influxd restore -portable -host "127.0.0.1:$relay" -db db -newdb two portable
-    all_stored() { [ "$(grep -c 'lines are stored' log)" -eq 4 ]; }
-    wait_until all_stored
+    wait_until grep 'restore: two: finished' log
     for name in one two; do
         tsm-inspect export -b $name data | sort | cmp - all
         tsm-query -d data "SHOW RETENTION POLICIES ON $name" | grep 168h
