@@ -174,3 +174,24 @@ go_on() {
     go_on
     db=side holds 0 m '1 2 3'
 }
+
+@test "tsm-cluster restore leaves a database unfinished whose points are rejected" {
+    start_node 0 --query-timeout 2s
+    must 0 'CREATE DATABASE x'
+    put 204 0 '' 'm v=1 1'
+    tsm-cluster -d node0 backup saved
+    must 0 'CREATE DATABASE side; CREATE RETENTION POLICY unfinished_restore ON side
+        DURATION INF REPLICATION 1'
+    db=side put 204 0 '' 'm v="text" 2'
+    run -3 tsm-cluster -d node0 restore saved x side
+    [[ $output == *"side is not served"* ]]
+    db=side fails 0 'SELECT v FROM m' "$UNFINISHED"
+    gives 400 0 'api/v2/delete?bucket=side/autogen' \
+        -d '{"start": "1970-01-01T00:00:00Z", "stop": "1970-01-02T00:00:00Z"}'
+    grep "$UNFINISHED" body
+    # A remote read of the metric m, packed by snappy as one literal.
+    printf '\x15\x50\x0a\x13\x08\0\x10\x01\x1a\x0d\x12\x08__name__\x1a\x01m' >question
+    gives 400 0 'api/v1/prom/read?db=side' --data-binary @question
+    grep "$UNFINISHED" body
+    gives 200 0 'api/v1/prom/read?db=x' --data-binary @question
+}
