@@ -131,9 +131,13 @@ static int look(struct tsm_account *a, long long held, long long more)
 
 int tsm_account_check(struct tsm_err *err)
 {
-    const struct tsm_account *a = tsm_account_thread.account;
-    int ended = a && a->ended ? a->ended(a->ended_ctx, err) : TSM_OK;
-    return ended == TSM_OK ? tsm_account_within(err) : ended;
+    struct tsm_account *a = tsm_account_thread.account;
+    tsm_account_thread.work = 0;
+    int code = a && a->ended ? a->ended(a->ended_ctx, err) : TSM_OK;
+    code = code ? code : tsm_account_within(err);
+    if (a && code)
+        atomic_store(&a->alarm, true);
+    return code;
 }
 
 int tsm_account_within(struct tsm_err *err)

@@ -74,8 +74,11 @@ int tsm_account_check(struct tsm_err *err);
 int tsm_account_within(struct tsm_err *err); /* the same, but does not ask ended() */
 /* Whether there is a reason for a check. Costs almost nothing, so every round of a loop can ask. */
 static inline bool tsm_account_alarmed(void);
-/* Checks when there is a reason to. For every round of a loop that allocates. */
+/* Checks when there is a reason to, and whenever this thread has done 64 Ki operations. For every
+ * round of a loop that allocates, or that may be long. Once it has failed, it goes on failing. */
 static inline int tsm_account_step(struct tsm_err *err);
+/* The same for a round of about so many simple operations, such as comparisons of names. */
+static inline int tsm_account_work(size_t operations, struct tsm_err *err);
 /* Adds memory to this thread's account that a library has allocated, or freed (negative). */
 static inline void tsm_account_add(long long bytes);
 /* Whether the account could hold so many bytes more. Asked before one large allocation. Nothing is
@@ -88,6 +91,7 @@ int tsm_account_fits_array(uint64_t n, size_t size, struct tsm_err *err);
 struct tsm_account_thread {
     struct tsm_account *account;
     long long balance;
+    size_t work; /* operations since the last check */
 };
 extern thread_local struct tsm_account_thread tsm_account_thread;
 enum { TSM_ACCOUNT_STEP = 64 << 10 };
@@ -99,9 +103,15 @@ static inline bool tsm_account_alarmed(void)
     return a && atomic_load_explicit(&a->alarm, memory_order_relaxed);
 }
 
+static inline int tsm_account_work(size_t operations, struct tsm_err *err)
+{
+    bool due = (tsm_account_thread.work += operations) >= TSM_ACCOUNT_STEP;
+    return due || tsm_account_alarmed() ? tsm_account_check(err) : TSM_OK;
+}
+
 static inline int tsm_account_step(struct tsm_err *err)
 {
-    return tsm_account_alarmed() ? tsm_account_check(err) : TSM_OK;
+    return tsm_account_work(64, err);
 }
 
 static inline void tsm_account_count(long long bytes)

@@ -1,6 +1,7 @@
 /* influxql/extension.c: the forms that InfluxDB 1.x does not have. */
 #include "influxql/extension.h"
 
+#include "base/account.h"
 #include "influxql/sql_form.h"
 #include "base/banned.h"
 
@@ -74,7 +75,8 @@ const struct tsm_expr *tsm_date_part_text(const struct tsm_expr *e)
     const struct tsm_expr *text = l->kind == TSM_EXPR_STRING ? l : r;
     bool is_text = text->kind == TSM_EXPR_STRING || text->kind == TSM_EXPR_REGEX;
     bool found = false;
-    tsm_expr_walk(is_text ? e : NULL, find_bare_part, &found);
+    if (is_text && !tsm_account_work(e->height, nullptr))
+        tsm_expr_walk(e, find_bare_part, &found);
     return found ? text : NULL;
 }
 

@@ -15,13 +15,17 @@
 
 /* ---- tokens and errors ----------------------------------------------------------------------- */
 
+enum { BOUND_MB = 32 }; /* A short text could repeat a large value many times. */
+
 /* A parameter that has a value is the token of that value. */
-static struct tsm_lexeme substitute(struct tsm_parser *p, struct tsm_lexeme l)
+static struct tsm_lexeme substitute(struct tsm_parser *p, struct tsm_lexeme l, bool again)
 {
     if (l.tok != TSM_TOK_BOUNDPARAM || l.lit.n < 2)
         return l;
     const struct tsm_binding *b = tsm_binding_find(p->bindings, tsm_str(l.lit.p + 1, l.lit.n - 1));
     if (b) {
+        p->bound += again ? 0 : b->value.n;
+        (void)tsm_account_work(b->value.n, nullptr); /* The next token meets the end. */
         l.tok = b->tok;
         l.lit = b->value;
     }
@@ -32,9 +36,10 @@ static struct tsm_lexeme substitute(struct tsm_parser *p, struct tsm_lexeme l)
  * finish(). */
 struct tsm_lexeme tsm_parser_scan(struct tsm_parser *p)
 {
-    if (tsm_account_step(NULL) != TSM_OK)
+    if (p->bound >> 20 >= BOUND_MB || tsm_account_step(NULL) != TSM_OK)
         p->lexer.end = p->lexer.p;
-    return substitute(p, tsm_lexer_scan(&p->lexer));
+    bool again = p->lexer.token_back > 0;
+    return substitute(p, tsm_lexer_scan(&p->lexer), again);
 }
 
 struct tsm_lexeme tsm_parser_next(struct tsm_parser *p)
@@ -308,6 +313,9 @@ static int finish(const struct tsm_parser *p, int rc)
 {
     struct tsm_err cause;
     int stopped = tsm_account_check(&cause);
+    if (stopped == TSM_OK && p->bound >> 20 >= BOUND_MB)
+        return tsm_err_set(p->err, TSM_EPARSE, "the parameters add %d MiB or more to the query",
+                           BOUND_MB);
     if (stopped == TSM_OK)
         return rc;
     return tsm_err_set(p->err, stopped, "%s", cause.msg);

@@ -16,6 +16,7 @@ struct tsm_parser {
     bool secret;                         /* an unexpected token may be a part of a password */
     size_t time_ranges;                  /* how often time BETWEEN has been read */
     size_t repeated;                     /* bytes of text that short forms have added */
+    size_t bound;                        /* bytes that the values of parameters have added */
 };
 
 /* Tokens. next() passes over white space and comments; scan() does not. */

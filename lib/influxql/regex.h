@@ -16,8 +16,8 @@ struct tsm_regex;
 /* The pattern is copied. TSM_EPARSE: "error parsing regexp: missing closing ): `(`". Other errors
  * are those of tsm_account_check() and tsm_account_fits(). */
 int tsm_regex_compile(struct tsm_str pattern, struct tsm_regex **re, struct tsm_err *err);
-/* 1: found in s; 0: not found; TSM_ELIMIT: s is too long for so large a pattern. Any number of
- * threads may match with one regex. */
+/* 1: found in s; 0: not found; TSM_ELIMIT: s is too long for so large a pattern; or an error of
+ * tsm_account_check(). Any number of threads may match with one regex. */
 int tsm_regex_match(const struct tsm_regex *re, struct tsm_str s, struct tsm_err *err);
 void tsm_regex_free(struct tsm_regex *re); /* NULL is allowed */
 

@@ -20,7 +20,8 @@ enum { CLASS_STEPS = 128 }; /* However large a class is, a byte meets only so ma
 
 struct cost {
     double instructions, branches, work;
-    double unmet; /* of the instructions, those that one byte of a text cannot meet */
+    double unmet;   /* of the instructions, those that one byte of a text cannot meet */
+    double letters; /* of the longest match, at most */
 };
 
 struct walk {
@@ -38,6 +39,7 @@ static void add_operand(struct walk *w, struct cost c)
     group->branches += c.branches;
     group->work += c.work;
     group->unmet += c.unmet;
+    group->letters += c.letters;
     w->operand = c;
 }
 
@@ -70,7 +72,7 @@ static void read_quote(struct walk *w)
     w->in_quote = !close;
     w->p = close ? close + 2 : w->end;
     if (close != text)
-        add_operand(w, (struct cost){.instructions = (double)(w->p - text)});
+        add_operand(w, (struct cost){.instructions = (double)(w->p - text), .letters = INFINITY});
 }
 
 static double read_class(struct walk *w)
@@ -108,6 +110,7 @@ static bool read_repetition(struct walk *w)
     struct cost *group = &w->groups[w->depth], one = w->operand;
     group->instructions += copies * (one.instructions + is_range);
     group->unmet += copies * one.unmet;
+    group->letters += close == comma + 1 ? INFINITY : copies * one.letters;
     group->branches += is_range ? copies : 1;
     group->work += copies * (one.work + one.branches * one.branches);
     w->p = close + 1;
@@ -143,14 +146,20 @@ static const char *read_token(struct walk *w, struct tsm_str *part)
         w->has_bar |= *p == '|';
         w->groups[w->depth].instructions += 2;
         w->groups[w->depth].branches++;
+        if (*p == '|' ? !w->depth : *p != '?') /* In ^a|b only a has the anchor. */
+            w->groups[w->depth].letters = INFINITY;
     } else if (strncmp(p, "\\Q", 2) == 0) {
         read_quote(w);
     } else if (*p == '\\' || *p == '[') {
         const double size = *p == '[' ? read_class(w) : read_escape(w);
-        add_operand(w, (struct cost){.instructions = size, .unmet = fdim(size, CLASS_STEPS)});
+        add_operand(
+            w, (struct cost){.instructions = size, .unmet = fdim(size, CLASS_STEPS), .letters = 1});
     } else if (*p != '{' || !read_repetition(w)) {
         w->p++;
-        add_operand(w, (struct cost){.instructions = *p == '.' ? DOT_SIZE : *p & 0x80 ? 4 : 1});
+        add_operand(w, (struct cost){.instructions = *p == '.'   ? DOT_SIZE
+                                                     : *p & 0x80 ? 4
+                                                                 : 1,
+                                     .letters = 1});
     }
     return NULL;
 }
@@ -178,7 +187,9 @@ const char *tsm_regex_survey(struct tsm_str pattern, struct tsm_regex_survey *ou
     while (w.depth)
         close_group(&w);
     struct cost all = w.groups[0];
+    bool anchored = pattern.p[0] == '^' && pattern.p[1] != '?' && pattern.p[1] != '{';
     *out = (struct tsm_regex_survey){.instructions = all.instructions,
+                                     .reach = anchored ? 4 * all.letters : INFINITY,
                                      .steps = all.instructions - all.unmet,
                                      .work = all.work + all.branches * all.branches};
     if (w.has_bar || w.has_non_boundary) {

@@ -11,6 +11,7 @@
 struct tsm_regex_survey {
     double instructions; /* an estimate of the compiled size, with repetitions written out */
     double steps;        /* how many of those a search may run for each byte */
+    double reach;        /* how many bytes of a text it may read; INFINITY: all */
     double work;         /* the steps of the part of compiling that takes quadratic time */
     /* A pattern with which RE2 gives Go's answers, if the surveyed one is valid. It is empty if
      * that one does so itself. The caller releases it. */

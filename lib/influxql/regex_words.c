@@ -220,7 +220,7 @@ static bool word_at_edge(const struct tsm_regex_words *w, struct tsm_str s, bool
     return false;
 }
 
-static bool word_anywhere(const struct tsm_regex_words *w, struct tsm_str s)
+static int word_anywhere(const struct tsm_regex_words *w, struct tsm_str s, struct tsm_err *err)
 {
     if (!w->prefix)
         return true; /* the empty word */
@@ -235,13 +235,16 @@ static bool word_anywhere(const struct tsm_regex_words *w, struct tsm_str s)
         size_t at = i + 1 - w->prefix;
         if (word_at_edge(w, tsm_str(s.p + at, s.n - at), false))
             return true;
+        int rc = tsm_account_work(w->nlengths * 64, err);
+        if (rc != TSM_OK)
+            return rc;
     }
     return false;
 }
 
-bool tsm_regex_words_match(const struct tsm_regex_words *w, struct tsm_str s)
+int tsm_regex_words_match(const struct tsm_regex_words *w, struct tsm_str s, struct tsm_err *err)
 {
     if (w->begins && w->ends)
         return is_word(w, s.p, s.n);
-    return w->begins || w->ends ? word_at_edge(w, s, w->ends) : word_anywhere(w, s);
+    return w->begins || w->ends ? word_at_edge(w, s, w->ends) : word_anywhere(w, s, err);
 }

@@ -6,6 +6,7 @@
 #ifndef TSM_INFLUXQL_REGEX_WORDS_H
 #define TSM_INFLUXQL_REGEX_WORDS_H
 
+#include "base/err.h"
 #include "base/str.h"
 
 struct tsm_regex_words;
@@ -14,7 +15,8 @@ struct tsm_regex_words;
  * number of threads may match with the result. */
 struct tsm_regex_words *tsm_regex_words_new(struct tsm_str pattern);
 void tsm_regex_words_free(struct tsm_regex_words *w); /* NULL is allowed */
-bool tsm_regex_words_match(const struct tsm_regex_words *w, struct tsm_str s);
+/* 1, 0, or an error of tsm_account_check(). */
+int tsm_regex_words_match(const struct tsm_regex_words *w, struct tsm_str s, struct tsm_err *err);
 /* As tsm_regex_whole_words(). */
 const struct tsm_str *tsm_regex_words_whole(const struct tsm_regex_words *w, size_t *n);
 

@@ -1,6 +1,7 @@
 /* query/delete_rows.c: a sink that turns the answer of a SELECT into lists of rows. */
 #include "query/delete_rows.h"
 
+#include "base/account.h"
 #include "base/alloc.h"
 #include "base/time.h"
 #include "format/reason.h"
@@ -382,6 +383,7 @@ int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
     f.q.write_memory = q->write_memory;
     int rc = prepare(&f, st, by_tags, &plan, err);
     tsm_query_ctx_forget(&f.q);
+    rc = rc ? rc : tsm_account_check(err); /* A plan that stopped early must not be carried out. */
     for (size_t i = 0; i < f.n && rc == TSM_OK; i++)
         rc = explain(carry_out(q, &f.changes[i], 0, err), &plan, err);
     tsm_query_ctx_release(&f.q);

@@ -270,6 +270,7 @@ static int run_change(struct tsm_query_ctx *q, const struct tsm_statement *st,
     struct tsm_str downsampled = TSM_STR("");
     const bool moves = rc == TSM_OK && opt->find_borders &&
                        moves_border(q->meta, st, &arena, &downsampled);
+    rc = rc ? rc : tsm_account_check(err); /* The checks above may have stopped early. */
     if (rc == TSM_OK) {
         tsm_query_ctx_forget(q);
         if (st->kind == TSM_STATEMENT_DROP_SHARD && opt->show) /* whoever lists the shards */

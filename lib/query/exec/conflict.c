@@ -1,6 +1,7 @@
 /* query/exec/conflict.c: compares the types that the units of a plan have for a name. */
 #include "query/exec/conflict.h"
 
+#include "base/account.h"
 #include "base/bytes.h"
 #include "influxql/sql_form.h"
 #include "query/expr/mixed.h"
@@ -98,8 +99,8 @@ int tsm_conflict_check(const struct tsm_run *r, struct tsm_err *err)
 
 struct search {
     const struct tsm_run *r;
-    const struct tsm_out_column *column; /* that is searched; NULL: the condition is */
-    bool own_numbers; /* Each measurement is copied, and keeps its numeric type. */
+    struct tsm_out_column *column; /* that is searched; NULL: the condition is */
+    bool own_numbers;              /* Each measurement is copied, and keeps its numeric type. */
     enum tsm_conflict found;
     struct tsm_err *why;
 };
@@ -112,10 +113,12 @@ static bool find_name(void *cast, const struct tsm_expr *e)
 }
 
 /* Whether the column reaches the answer, or a condition on the way. */
-static bool is_read(const struct tsm_run *r, const struct tsm_out_column *column)
+static bool is_read(const struct tsm_run *r, struct tsm_out_column *column)
 {
     if (!column || !r->outer || r->outer->c->stmt->joins)
         return true;
+    if (column->reaches_answer || tsm_account_work(r->outer->shape->ncolumns, nullptr))
+        return column->reaches_answer > 1;
     const struct tsm_shape *s = r->outer->shape;
     struct cast c = {.name = column->name};
     tsm_expr_walk(s->condition, find_name, &c);
@@ -123,6 +126,7 @@ static bool is_read(const struct tsm_run *r, const struct tsm_out_column *column
         tsm_expr_walk(s->columns[i].expr, find_name, &c);
         c.found = c.found && is_read(r->outer, &s->columns[i]);
     }
+    column->reaches_answer = 1 + c.found;
     return c.found;
 }
 
@@ -156,6 +160,8 @@ static void search_units(struct search *k, const struct tsm_expr *var, unsigned 
     bool tags = k->r->c->computed && !k->r->q->into; /* Only expressions read a tag like a field. */
     enum tsm_data_type chosen = tsm_plan_type(p, name), before = TSM_DATA_UNKNOWN;
     const struct tsm_unit *last = NULL;
+    if (tsm_account_work(p->nunits, nullptr))
+        return;
     for (const struct tsm_unit *u = p->units; u < p->units + p->nunits; u++) {
         enum tsm_data_type type = tsm_unit_type(u, name);
         if (type == TSM_DATA_UNKNOWN || (type == TSM_DATA_TAG && !tags))
@@ -219,14 +225,16 @@ int tsm_conflict_check_expr(const struct tsm_run *r, const struct tsm_expr *e, s
     struct tsm_err why = {0};
     struct search k = {.r = r, .why = &why};
     tsm_expr_walk(e, search_column, &k);
-    return k.found == TSM_CONFLICT_LOSES ? tsm_err_set(err, TSM_EQUERY, "%s", why.msg) : TSM_OK;
+    return k.found == TSM_CONFLICT_LOSES ? tsm_err_set(err, TSM_EQUERY, "%s", why.msg)
+                                         : tsm_account_check(err);
 }
 
 /* A tag in GROUP BY wins over a field, but not over that of another measurement. */
 static void search_dimension(struct search *k, const struct tsm_plan *p, const struct tsm_expr *e)
 {
     bool tag = false, field = false, any_tag = false, only_field = false;
-    if (e->kind != TSM_EXPR_VAR || e->u.var.type != TSM_DATA_UNKNOWN || p->nunits < 2)
+    if (e->kind != TSM_EXPR_VAR || e->u.var.type != TSM_DATA_UNKNOWN || p->nunits < 2 ||
+        tsm_account_work(p->nunits, nullptr))
         return;
     struct tsm_str name = e->u.var.name;
     for (const struct tsm_unit *u = p->units, *end = u + p->nunits; u < end; u++) {

@@ -205,7 +205,7 @@ static int explain_node(struct explainer *x, const struct node *n, unsigned sour
         rc = add_unit(x, n, &n->plan->units[*unit], &cost);
     if (rc == TSM_OK)
         print_node(&x->out, n, &cost);
-    return rc;
+    return rc ? rc : tsm_account_work(n->plan->nunits, x->err);
 }
 
 static int grow_unit(struct explainer *x, struct branch *parent, const struct node *n,

@@ -4,6 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/account.h"
 #include "base/abbreviated.h"
 #include "base/alloc.h"
 #include "base/sort.h"
@@ -273,7 +274,7 @@ int tsm_ranking_add(struct tsm_ranking *s, struct tsm_ranked_series *to, const s
     if (s->most_rows && to->n / 2 >= s->most_rows)
         cut_rows(s, to);
     if (s->bytes <= s->r->q->opt->memory / 2)
-        return TSM_OK;
+        return tsm_account_work(s->c->nkeys + s->ncolumns, err);
     tsm_memory_error(s->r, err);
     return tsm_err_wrap(err, TSM_ELIMIT, "too many rows to sort (LIMIT and SLIMIT keep fewer)");
 }

@@ -1,5 +1,6 @@
 /* query/exec/run.c: runs nested SELECTs. Decides what each one reads and groups by. */
 #include "base/alloc.h"
+#include "base/account.h"
 #include "base/sort.h"
 #include "base/time.h"
 #include "influxql/sql_form.h"
@@ -438,7 +439,7 @@ static int prepare(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
     code = code ? code : tsm_zero_counts_check(r, err);
     if (!code)
         tsm_zero_counts_prepare(r);
-    return code;
+    return code ? code : tsm_account_check(err); /* The walks above stop early without an error. */
 }
 
 /* ---- dimensions ------------------------------------------------------------------------------ */
@@ -721,6 +722,8 @@ static int run_checked(struct tsm_query_ctx *q, const struct tsm_compiled *c, st
     struct tsm_err why = {0};
     int code = prepare_outermost(q, c, &r, err);
     enum tsm_conflict conflict = code ? TSM_CONFLICT_NONE : tsm_conflict_find(r, &why);
+    code = code ? code : tsm_account_check(err);
+    conflict = code ? TSM_CONFLICT_NONE : conflict;
     if (conflict && each && tsm_can_run_for_each(each->stmt)) {
         each->together = r;
         code = tsm_each_measurement(each, c, sink, err);

@@ -1,6 +1,7 @@
 /* query/expr/bare_date.c: refuses dates without quotes. */
 #include "query/expr/bare_date.h"
 
+#include "base/account.h"
 #include "base/banned.h"
 
 static bool is_date(const struct tsm_expr *e)
@@ -16,8 +17,9 @@ static bool is_date(const struct tsm_expr *e)
 
 int tsm_bare_date_refuse(const struct tsm_expr *e, struct tsm_err *err)
 {
-    if (e->kind != TSM_EXPR_BINARY || !is_date(e))
-        return TSM_OK;
+    int rc = tsm_account_work(e->height, err);
+    if (rc != TSM_OK || e->kind != TSM_EXPR_BINARY || !is_date(e))
+        return rc;
     struct tsm_buf text = {0};
     tsm_expr_print(&text, e);
     tsm_err_set(err, TSM_EQUERY,

@@ -492,6 +492,7 @@ static int run(struct run *r, const struct tsm_expr_program *p, struct tsm_cells
     int code = run(r, p->lhs, &x);
     if (!code && p->rhs)
         code = run(r, p->rhs, &y);
+    code = code ? code : tsm_account_work(r->n, r->err);
     if (code)
         return code;
     bool single = p->step != STEP_COMPARE && p->step != STEP_LOGIC && p->step != STEP_ALONE;

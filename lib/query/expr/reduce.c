@@ -7,6 +7,7 @@
 #include <ctype.h>
 #include <math.h>
 
+#include "base/account.h"
 #include "base/local_time.h"
 #include "influxql/extension.h"
 #include "query/expr/calendar_call.h"
@@ -334,6 +335,8 @@ static struct tsm_expr *fold_string(const struct folder *k, enum tsm_token op,
             return make_bool(k->a, equal == (op == TSM_TOK_EQ));
         }
         if (op == TSM_TOK_ADD) {
+            if (tsm_account_work(l->u.string.n, nullptr))
+                return NULL;
             struct tsm_expr *e = tsm_expr_new(k->a, TSM_EXPR_STRING);
             size_t n = l->u.string.n + r->u.string.n;
             char *p = tsm_arena_bytes(k->a, n);

@@ -400,7 +400,8 @@ int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, const struct ts
     tsm_join_keep_totals(c);
     if (s->target && c->fill == TSM_FILL_NULL && !tsm_select_reads_gaps(s))
         c->fill = TSM_FILL_NONE; /* nothing is written for intervals without a value */
-    return tsm_meaning_check(c, err);
+    code = tsm_meaning_check(c, err);
+    return code ? code : tsm_account_check(err); /* Some walks stop early without an error. */
 }
 
 bool tsm_compiled_nests(const struct tsm_compiled *c)

@@ -88,7 +88,7 @@ static bool mark(void *marker, const struct tsm_expr *node)
     struct tsm_expr *e = (struct tsm_expr *)node;
     bool var = e->kind == TSM_EXPR_VAR;
     if ((e->kind == TSM_EXPR_CALL && !tsm_expr_is_math(e)) || (var && e->u.var.grouped) ||
-        tsm_account_step(NULL))
+        tsm_account_work(c->ndimensions + (size_t)e->height * c->ngroup_keys, nullptr))
         return false;
     for (const struct tsm_select_field *key = c->group_keys;
          key && key < c->group_keys + c->ngroup_keys; key++) {
@@ -107,7 +107,7 @@ static bool mark(void *marker, const struct tsm_expr *node)
 static bool substitute(void *compiled, const struct tsm_expr *e)
 {
     const struct tsm_compiled *c = compiled;
-    for (size_t i = 0; i < c->ngroup_keys; i++) {
+    for (size_t i = 0; i < c->ngroup_keys && !tsm_account_step(nullptr); i++) {
         if (is_alias(e, &c->group_keys[i])) {
             *(struct tsm_expr *)e = *tsm_expr_copy(c->arena, c->group_keys[i].expr);
             return false;

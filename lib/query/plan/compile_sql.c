@@ -1,6 +1,7 @@
 /* query/plan/compile_sql.c: checks CASE, COALESCE, IS NULL, lag() and corr() in each clause. */
 #include "query/plan/compile_impl.h"
 
+#include "base/account.h"
 #include "influxql/sql_form.h"
 #include "query/expr/calendar_call.h"
 #include "query/expr/reduce.h"
@@ -81,6 +82,8 @@ static bool refuse_near_miss(void *checker, const struct tsm_expr *e)
 static bool check_form(void *checker, const struct tsm_expr *e)
 {
     struct checker *c = checker;
+    if (!c->code && tsm_expr_is_lag(e)) /* each one looks at all that is below it */
+        c->code = tsm_account_check(c->k->err);
     if (c->code || e->kind != TSM_EXPR_CALL)
         return !c->code;
     if (tsm_expr_is_call(e, "corr"))

@@ -225,6 +225,8 @@ static bool is_alias(const struct tsm_compiled *c, struct tsm_str name)
 static bool pass_calls_through(void *ctx, const struct tsm_expr *e)
 {
     const struct tsm_compiled *c = ((struct rewriter *)ctx)->k->c;
+    if (tsm_account_work(c->nfields, nullptr))
+        return false;
     bool field = e->kind == TSM_EXPR_VAR && !c->ncalls && !tsm_expr_is_time(e) &&
                  !is_alias(c, e->u.var.name);
     if (!field && (e->kind != TSM_EXPR_CALL || (tsm_expr_is_math(e) && !tsm_expr_is_lag(e))))

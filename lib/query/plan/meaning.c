@@ -1,6 +1,7 @@
 /* query/plan/meaning.c: the refusals that need no data. */
 #include "query/plan/meaning.h"
 
+#include "base/account.h"
 #include "base/time.h"
 #include "influxql/extension.h"
 #include "query/expr/function_table.h"
@@ -47,6 +48,8 @@ static bool varies(const struct tsm_expr *e)
 
 static bool find_product(void *found, const struct tsm_expr *e)
 {
+    if (tsm_account_work(e->height, nullptr))
+        return false;
     *(bool *)found |= e->kind == TSM_EXPR_BINARY && e->u.binary.op == TSM_TOK_MUL &&
                       has_uncompared(e) && varies(e->u.binary.lhs) && varies(e->u.binary.rhs);
     return !*(bool *)found && !tsm_expr_is_test(e);

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/account.h"
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/sort.h"
@@ -429,6 +430,8 @@ int tsm_plan_tag_keys(const struct tsm_plan *p, const struct tsm_regex *re,
     for (size_t u = 0; u < p->nunits; u++) {
         for (size_t t = 0; t < p->units[u].ntags; t++) {
             int m = re ? tsm_regex_match(re, p->units[u].tags[t], err) : 1;
+            int code = tsm_account_step(err);
+            m = code ? code : m;
             if (m < 0)
                 return m;
             if (m)

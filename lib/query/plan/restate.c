@@ -1,6 +1,7 @@
 /* query/plan/restate.c: rewrites a SELECT before it is compiled. */
 #include "query/plan/restate.h"
 
+#include "base/account.h"
 #include "base/alloc.h"
 #include "base/names.h"
 #include "influxql/extension.h"
@@ -166,6 +167,8 @@ static bool makes_nanoseconds(const struct tsm_expr *e)
 static bool count_nanoseconds(void *unused, const struct tsm_expr *e)
 {
     (void)unused;
+    if (tsm_account_work(e->height, nullptr))
+        return false;
     if (e->kind == TSM_EXPR_BINARY && tsm_expr_has(e, TSM_EXPR_VAR) &&
         !tsm_expr_contains(e, tsm_expr_is_time))
         for (int i = 0; i < 2; i++) {

@@ -92,6 +92,10 @@ struct tsm_out_column {
     size_t input;                           /* SIZE_MAX: see program */
     const struct tsm_expr_program *program; /* arithmetic, or NULL */
     struct tsm_expr *expr;                  /* with types */
+    /* Results of the walks from column to column, which would otherwise multiply with each level
+     * of subqueries. 0: not known yet; else 1 for no, and 2 for yes. */
+    uint8_t reaches_answer; /* exec/conflict.c */
+    uint8_t zero_counts[8]; /* exec/subquery/zero_counts.c, for each way of asking */
 };
 
 /* The programs of HAVING and ORDER BY. Their inputs are the columns, then these tags. */

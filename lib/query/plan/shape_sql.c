@@ -1,6 +1,7 @@
 /* query/plan/shape_sql.c: the inputs that the forms of SQL add to a select list. */
 #include "query/plan/shape_impl.h"
 
+#include "base/account.h"
 #include "influxql/extension.h"
 #include "influxql/sql_form.h"
 #include "query/plan/computed.h"
@@ -30,6 +31,8 @@ static bool stands_in(struct tsm_plan *p, const struct tsm_expr *e)
 {
     struct naming last = {.plan = p};
     const struct tsm_expr *tested = tsm_null_test_subject(e);
+    if ((tested || e->kind == TSM_EXPR_CALL) && tsm_account_check(nullptr))
+        return false;
     if (tsm_expr_is_call(e, "coalesce") && e->u.call.nargs &&
         !tsm_expr_contains(e, tsm_expr_is_aggregate)) {
         tsm_expr_walk(e->u.call.args[e->u.call.nargs - 1], find_field, &last);
@@ -144,10 +147,11 @@ static bool note_own(void *rows, const struct tsm_expr *e)
 static bool confine_lag(void *rows, const struct tsm_expr *e)
 {
     struct own_rows *r = rows;
-    if (!tsm_expr_is_lag(e))
+    if (!tsm_expr_is_lag(e) || tsm_account_step(nullptr))
         return true;
     tsm_expr_walk(e->u.call.args[0], confine_lag, r);
-    struct tsm_expr *args[] = {e->u.call.args[0], tsm_expr_new(r->k->a, TSM_EXPR_INTEGER), r->test};
+    struct tsm_expr *args[] = {e->u.call.args[0], tsm_expr_new(r->k->a, TSM_EXPR_INTEGER),
+                               tsm_expr_copy(r->k->a, r->test)};
     args[1]->u.integer = tsm_lag_offset(e);
     *(struct tsm_expr *)e = *tsm_expr_call(r->k->a, "lag", args, 3);
     return false;
@@ -158,7 +162,10 @@ static bool confine_form(void *rows, const struct tsm_expr *e)
     struct own_rows *r = rows;
     if (!tsm_expr_is_sql_form(e))
         return true;
-    struct tsm_expr *args[] = {r->test, tsm_expr_copy(r->k->a, e)};
+    if (tsm_account_step(nullptr))
+        return false;
+    /* A shared test would make a tree that is far larger than the memory that it takes. */
+    struct tsm_expr *args[] = {tsm_expr_copy(r->k->a, r->test), tsm_expr_copy(r->k->a, e)};
     tsm_expr_walk(args[1], confine_lag, r);
     *(struct tsm_expr *)e = *tsm_expr_call(r->k->a, TSM_CALL_CASE, args, 2);
     return false;
@@ -214,7 +221,7 @@ int tsm_shape_add_derived(struct tsm_shaper *k, const struct tsm_expr *e)
     TSM_GROW(s->derived, s->nderived + 1, k->capderived);
     s->derived[s->nderived++] = (struct tsm_derived_input){
         .expr = e, .type = e->kind == TSM_EXPR_VAR ? tsm_type_of(e->u.var.type) : TSM_NONE};
-    return TSM_OK;
+    return tsm_account_step(k->err);
 }
 
 size_t tsm_shape_derived_input(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_type *type)

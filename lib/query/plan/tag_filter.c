@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/account.h"
 #include "base/alloc.h"
 #include "base/names.h"
 #include "format/tag_list.h"
@@ -47,6 +48,9 @@ static int matches(const struct tsm_expr *value, struct tsm_str text, struct tsm
 {
     if (value->kind == TSM_EXPR_REGEX)
         return tsm_regex_match(value->u.regex.re, text, err);
+    int rc = tsm_account_step(err);
+    if (rc != TSM_OK)
+        return rc;
     if (value->kind == TSM_EXPR_LIST)
         return tsm_names_find(value->u.list.items, value->u.list.n, text) != SIZE_MAX;
     return tsm_str_eq(value->u.string, text);
@@ -85,7 +89,8 @@ static int mark_tag(const struct tsm_expr *e, const struct tsm_listed_measuremen
     bool has_key = false;
     int rc = 0;
     for (size_t i = 0; i < m->nseries && rc == 0; i++) {
-        rc = tsm_tag_list_parse(&tags, m->series[i], &a, err);
+        rc = tsm_account_step(err);
+        rc = rc ? rc : tsm_tag_list_parse(&tags, m->series[i], &a, err);
         for (size_t k = 0; k < tags.n && rc == 0; k++) {
             if (!tsm_str_eq(tags.items[k].key, key) ||
                 (has_key && tsm_str_eq(tags.items[k].value, last)))
@@ -256,8 +261,9 @@ static int ask_series(const struct tsm_expr *e, const struct asked *a, bool *row
     enum tsm_token op = e->u.binary.op;
     if (op != TSM_TOK_AND && op != TSM_TOK_OR)
         return series_by_comparison(e, a, rows, err);
-    bool left, right;
-    int lhs = ask_series(e->u.binary.lhs, a, &left, err);
+    bool left = false, right;
+    int lhs = tsm_account_step(err);
+    lhs = lhs ? lhs : ask_series(e->u.binary.lhs, a, &left, err);
     if (lhs < 0 || (op == TSM_TOK_AND && lhs == 0) || (op == TSM_TOK_OR && lhs > 0 && !left))
         return lhs;
     int rhs = ask_series(e->u.binary.rhs, a, &right, err);

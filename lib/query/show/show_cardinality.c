@@ -6,6 +6,7 @@
  * the shards of the sources' policies.
  */
 #include "base/alloc.h"
+#include "base/account.h"
 #include "base/map.h"
 #include "base/sort.h"
 #include "base/time.h"
@@ -155,6 +156,8 @@ static struct value match(struct tag_values *t, const struct tsm_expr *e)
 static struct value compare(struct tag_values *t, const struct tsm_expr *e)
 {
     enum tsm_token op = e->u.binary.op;
+    if (t->rc != TSM_OK || (t->rc = tsm_account_step(t->err)) != TSM_OK)
+        return boolean(false);
     if (op == TSM_TOK_EQREGEX || op == TSM_TOK_NEQREGEX)
         return match(t, e);
     struct value x = evaluate(t, e->u.binary.lhs), y;

@@ -1,6 +1,7 @@
 /* query/exec/aggregate/aggregate_reduce.c: computes the points of a group's functions from their
  * states. */
 #include "query/exec/aggregate/steps.h"
+#include "base/account.h"
 #include "query/exec/shards/shards_fold.h"
 
 #include "base/alloc.h"
@@ -76,6 +77,7 @@ static int reduce_calls(const struct tsm_agg *a, struct tsm_agg_reducer k, struc
         k.out = &g->results[k.call];
         if (k.w || k.c->method != TSM_AGG_VALUES)
             code = reduce_call(&k, err);
+        code = code ? code : tsm_account_step(err);
     }
     return code;
 }

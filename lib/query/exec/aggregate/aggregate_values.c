@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/abbreviated.h"
+#include "base/account.h"
 #include "base/alloc.h"
 #include "base/huge.h"
 #include "base/time.h"
@@ -791,7 +792,7 @@ int tsm_agg_reduce_values(struct tsm_agg_reducer *k, struct tsm_err *err)
     int code = TSM_OK;
     bool raw = k->c->fn == TSM_FN_RAW;
     if (reduce_narrowed(k))
-        return TSM_OK;
+        return tsm_account_check(err);
     list_parts(&g);
     if (g.n && !k->c->timed) {
         reduce_untimed(&g);

@@ -249,7 +249,8 @@ int tsm_group_keys_inherit(struct tsm_run *r, struct tsm_err *err)
         if (!r->c->subqueries[i])
             return TSM_OK;
     for (size_t i = 0; i < r->series.ndims && !code; i++)
-        if (tsm_names_find(r->own, r->nown, r->series.dims[i]) == SIZE_MAX &&
+        if (!(code = tsm_account_work(r->series.ndims, err)) &&
+            tsm_names_find(r->own, r->nown, r->series.dims[i]) == SIZE_MAX &&
             is_named_outside(r, r->series.dims[i]))
             code = resolve(r, r->series.dims[i], err);
     return code;

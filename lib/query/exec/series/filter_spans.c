@@ -6,6 +6,7 @@
  */
 #include "query/exec/series/filter_spans.h"
 
+#include "base/account.h"
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "query/expr/eval.h"
@@ -219,7 +220,7 @@ void tsm_filter_spans(const struct tsm_demand *d, const struct tsm_shard *shard,
     out->n = 0;
     if (range.tmin > range.tmax)
         return;
-    if (!d) {
+    if (!d || tsm_account_step(nullptr)) { /* The caller's next check reports the end. */
         push(out, range);
         return;
     }

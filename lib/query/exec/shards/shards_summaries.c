@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 
+#include "base/account.h"
 #include "base/alloc.h"
 #include "base/parallel.h"
 #include "base/time.h"
@@ -177,7 +178,8 @@ static int read_series(void *ctx, size_t task, unsigned thread, void **slot, str
     int code = tsm_control_check(x->s->r->plan->control, 0, err);
     for (; i < end && sound && !code; i++) {
         sound = tsm_tag_index_keys(&f->series, &x->m, i, &from, &to);
-        for (size_t k = 0; k < x->s->nfields && sound; k++) {
+        for (size_t k = 0; k < x->s->nfields && sound && !code; k++) {
+            code = tsm_account_work(x->s->ncalls, err);
             size_t key = find_key(x, &x->s->fields[k], from, to);
             if (key != SIZE_MAX)
                 sound = add_key(x, &x->s->fields[k], key, x->groups.of[i], &x->points[thread],
@@ -224,6 +226,8 @@ static bool find_fields(struct part *x, struct tsm_arena *a)
     for (size_t k = 0; k < x->s->nfields; k++) {
         struct field *f = &x->s->fields[k];
         f->at = NO_FIELD;
+        if (tsm_account_work(x->nfields, nullptr))
+            return false;
         for (size_t i = 0; i < x->nfields; i++) {
             if (!tsm_str_eq(have[i].name, x->s->r->plan->fields[f->number].name))
                 continue;
@@ -355,15 +359,16 @@ static int give_all(struct summaries *s, struct tsm_operator *next, struct tsm_e
 static void list_fields(struct summaries *s)
 {
     s->fields = tsm_calloc(s->ncalls, sizeof *s->fields);
+    size_t *places = tsm_calloc(s->r->plan->nfields + 1, sizeof *places); /* in s->fields, from 1 */
     for (size_t c = 0; c < s->ncalls; c++) {
         const struct tsm_call *call = &s->r->shape->calls[c];
-        size_t i = 0;
-        while (i < s->nfields && s->fields[i].number != call->index)
-            i++;
-        if (i == s->nfields)
+        if (!places[call->index]) {
             s->fields[s->nfields++] = (struct field){call->index, tsm_type_of(call->arg), false, 0};
-        s->fields[i].counted |= call->fn != TSM_FN_COUNT;
+            places[call->index] = s->nfields;
+        }
+        s->fields[places[call->index] - 1].counted |= call->fn != TSM_FN_COUNT;
     }
+    tsm_free(places);
 }
 
 int tsm_shards_summaries(struct tsm_run *r, struct tsm_operator *next, bool *answered,

@@ -1,5 +1,6 @@
 /* query/exec/subquery/join_names.c: the names in a join, and the errors that are about them. */
 #include "query/exec/subquery/join.h"
+#include "base/account.h"
 #include "query/plan/terms.h"
 
 #include "base/banned.h"
@@ -62,6 +63,8 @@ static bool check_name(void *ctx, const struct tsm_expr *e)
         struct tsm_str alias = k->join->c->stmt->sources[i].alias, name = e->u.var.name, rest;
         bool named = tsm_join_names(alias, name, &rest);
         has_side = has_side || named;
+        if ((k->code = tsm_account_work(side->shape->nshown, k->err)))
+            break;
         bool tag = named && tsm_plan_type(side->plan, rest) == TSM_DATA_TAG;
         if (named && (k->groups ? tag || !has_column(side, rest) : tag && !has_column(side, rest)))
             k->code = tsm_err_set(k->err, TSM_EQUERY,

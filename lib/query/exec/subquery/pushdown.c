@@ -3,6 +3,7 @@
 
 #include <strings.h>
 
+#include "base/account.h"
 #include "query/exec/group/group_keys.h"
 #include "query/exec/subquery/join.h"
 #include "query/plan/comparison.h"
@@ -155,7 +156,7 @@ static int place_terms(const struct tsm_run *r, struct tsm_run *b, struct tsm_er
     tsm_terms_add(&all, r->shape->condition);
     for (size_t i = 0; i < all.n && !code; i++) {
         code = place_term(r, b, all.items[i], &here, &below, err);
-        code = code ? code : tsm_account_step(err);
+        code = code ? code : tsm_account_work(b->shape->nshown + b->plan->nunits, err);
     }
     b->filter = tsm_terms_join(&here, &b->arena);
     add_condition(b, tsm_terms_join(&below, &b->arena));
@@ -294,6 +295,7 @@ static bool check_unknown_name(void *lookup, const struct tsm_expr *e)
         return !k->code;
     if (e->u.var.name.n == 4 && strncasecmp(e->u.var.name.p, "null", 4) == 0)
         k->code = refuse(e, "which equals nothing: write x IS NULL, or x IS NOT NULL", k->err);
+    k->code = k->code ? k->code : tsm_account_work(s->nfields + k->r->plan->nunits, k->err);
     bool alias = false;
     k->name = e;
     k->found = tsm_is_one_of_several(k->r->c) || !has_tag(k->r, (struct tsm_str){0});

@@ -1,6 +1,7 @@
 /* query/exec/subquery/zero_counts.c: follows names down to the SELECTs with functions. */
 #include "query/exec/subquery/zero_counts.h"
 
+#include "base/account.h"
 #include "influxql/extension.h"
 #include "influxql/sql_form.h"
 #include "query/exec/interval_bounds.h"
@@ -81,7 +82,7 @@ struct follower {
 
 static bool follow(void *follower, const struct tsm_expr *e);
 
-static bool follow_column(const struct follower *k, struct tsm_run *b, const struct tsm_expr *e)
+static bool follow_expr(const struct follower *k, struct tsm_run *b, const struct tsm_expr *e)
 {
     if (!b->c->computed && tsm_shape_rules(b->c) == TSM_RULES_SELECT && has_ratio(e))
         return false;
@@ -99,9 +100,19 @@ static bool follow_column(const struct follower *k, struct tsm_run *b, const str
     return counts;
 }
 
+static bool follow_column(const struct follower *k, struct tsm_run *b, struct tsm_out_column *c)
+{
+    uint8_t *known = &c->zero_counts[k->show + 2 * k->compared_only + 4 * k->bare_skipped];
+    if (!*known)
+        *known = 1 + follow_expr(k, b, c->expr);
+    return *known > 1;
+}
+
 static bool follow(void *follower, const struct tsm_expr *e)
 {
     struct follower *k = follower, within = *k;
+    if (tsm_account_step(nullptr))
+        return false;
     if (k->compared_only && tsm_expr_is_test(e)) {
         within.compared_only = false;
         tsm_expr_walk(e, follow, &within);
@@ -114,9 +125,11 @@ static bool follow(void *follower, const struct tsm_expr *e)
         struct tsm_str name = e->u.var.name;
         if (!b || b->c->meter || (s->joins && !tsm_join_names(s->sources[i].alias, name, &name)))
             continue;
+        if (tsm_account_work(b->shape->nshown, nullptr))
+            return false;
         for (size_t c = 1; c < b->shape->nshown; c++)
             if (tsm_str_eq(b->shape->columns[c].name, name))
-                k->found |= follow_column(k, b, b->shape->columns[c].expr);
+                k->found |= follow_column(k, b, &b->shape->columns[c]);
     }
     return true;
 }
@@ -194,9 +207,15 @@ struct zeroing {
 static bool put_zero(void *ctx, const struct tsm_expr *e)
 {
     struct zeroing *k = ctx;
-    for (size_t i = 1; i < k->r->shape->nshown && e->kind == TSM_EXPR_VAR; i++)
-        if (tsm_str_eq(k->r->shape->heads[i].name, e->u.var.name) && !k->r->shape->naux)
+    if (tsm_account_work(k->r->shape->nshown + e->height, nullptr))
+        return false;
+    bool column = e->kind == TSM_EXPR_VAR && !e->u.var.grouped && !k->r->shape->naux;
+    for (size_t i = 1; column && i < k->r->shape->nshown; i++) {
+        if (tsm_str_eq(k->r->shape->heads[i].name, e->u.var.name)) {
             *(struct tsm_expr *)e = *tsm_expr_copy(&k->r->arena, k->r->shape->columns[i].expr);
+            break;
+        }
+    }
     if (has_ratio(e) && !(e->kind == TSM_EXPR_BINARY && e->u.binary.op == TSM_TOK_OR) &&
         e->kind != TSM_EXPR_PAREN)
         return false;
@@ -214,9 +233,9 @@ void tsm_zero_counts_prepare(struct tsm_run *r)
         tsm_zero_counts(r, 0, &(struct tsm_call){.fn = c->meter->fn, .field = c->meter->field},
                         true);
     for (size_t i = 1; !r->outer && !r->shape->ncalls && i < r->shape->ncolumns; i++) {
-        struct follower k = {.r = r, .show = true};
-        follow_column(&k, r, r->shape->columns[i].expr);
-        follow_conditions(r, 0, true);
+        follow_column(&(struct follower){.r = r, .show = true}, r, &r->shape->columns[i]);
+        if (i == 1)
+            follow_conditions(r, 0, true);
     }
     if (!r->outer || !c->ncalls || !c->interval || c->stmt->fill != TSM_FILL_NULL || !c->result ||
         !c->result->having)
