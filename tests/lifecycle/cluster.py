@@ -219,9 +219,6 @@ class Cluster:
         newest = self.first.nodes[0].query(show)
         expect(all(server.query(show) == newest for server in self.servers), "an old catalog", show)
 
-    def wait_for_level(self, level):
-        """A new cluster has the newest level."""
-
     def command(self, *arguments, at=None):
         trust = ["--ca-file", "ca.pem"] if self.tls else []
         at = at or self.some_of(self.first.nodes)

@@ -97,9 +97,6 @@ class Directory:
     def settle(self):
         """Waits until all of `dirs` have what was done so far."""
 
-    def wait_for_level(self, level):
-        """A group reaches its level a moment after an upgrade."""
-
     def upgrade(self):
         self.stop()
         self.start()
@@ -163,10 +160,6 @@ class Daemon(Directory):
     def stop(self, how=signal.SIGTERM):
         for node in self.nodes:
             node.stop(how)
-
-    def wait_for_level(self, level):
-        for node in self.nodes:
-            wait_for(f"level {level}", lambda n=node: n.metric("tsmkit_raft_level") >= level)
 
     def upgrade(self):
         for node in self.nodes:
