@@ -132,12 +132,12 @@ lines() {
 
 # bats test_tags=quick
 @test "an integer takes the sign of its field if its value fits, also in a dry run" {
-    printf '%s\n' 'm i=6u,u=6i 2' 'm i=9223372036854775808u 3' 'm u=-1i 4' >more
+    printf '%s\n' 'm i=6u,u=6i 2' 'm i=9223372036854775808u 3' 'm u=-1i 4' >new.lp
     ingest <<<'m i=5i,u=5u 1'
-    run -3 ingest --dry-run more
-    [[ $output == *"more:2: "*"more:3: "*"2 lines were rejected"* ]]
-    run -3 ingest more
-    [[ $output == *"more:2: "*"more:3: "*"2 lines were rejected"* ]]
+    run -3 ingest --dry-run new.lp
+    [[ $output == *"new.lp:2: "*"new.lp:3: "*"2 lines were rejected"* ]]
+    run -3 ingest new.lp
+    [[ $output == *"new.lp:2: "*"new.lp:3: "*"2 lines were rejected"* ]]
     [ "$(stored)" = $'m i=5i,u=5u 1\nm i=6i,u=6u 2' ]
 }
 
