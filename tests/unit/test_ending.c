@@ -178,6 +178,64 @@ static void test_parameters_are_counted_at_each_use(void **)
 
 /* ---- ending ---------------------------------------------------------------------------------- */
 
+struct countdown {
+    struct tsm_query_control control;
+    unsigned steps;
+};
+
+static int count_down(void *ctx, struct tsm_err *err)
+{
+    struct countdown *c = ctx;
+    tsm_account_thread.work = TSM_ACCOUNT_STEP; /* so the next step asks again */
+    if (c->steps && --c->steps)
+        return TSM_OK;
+    tsm_control_end(&c->control, TSM_END_KILLED);
+    return tsm_control_check(&c->control, 0, err);
+}
+
+/* A walk that stops early leaves half a plan, which must never give another answer. */
+static void test_an_end_at_any_step_gives_no_wrong_answer(void **)
+{
+    static const char *const queries[] = {
+        "SELECT mean(w), count(w) FROM (SELECT v + v AS w FROM m) WHERE w > 0 GROUP BY host",
+        "SELECT min(n) FROM (SELECT count(v) AS n FROM m WHERE time >= 0 AND time < 3m "
+        "GROUP BY time(1m) HAVING n < 5)",
+        "SELECT sum(COALESCE(v, u) + lag(v)) FROM m GROUP BY /./",
+        "SELECT elapsed(v) + 1s FROM m",
+        "SELECT sum(COALESCE(v, u)) FROM m WHERE host = 'a' + 'b' OR host !~ /x.*/",
+        "SELECT g FROM m GROUP BY v * 2 AS g ORDER BY g",
+        "SELECT l.v + r.v FROM (SELECT v FROM m) AS l JOIN (SELECT v FROM m) AS r",
+        "SELECT count(a) FROM (SELECT a FROM x)",
+        "SELECT sum(v), increase(v * 2) FROM m",
+        "SELECT sum(v) FROM m",
+        "SHOW SERIES FROM m WHERE host = 'a' OR host = ''",
+        "EXPLAIN SELECT v FROM m WHERE v > 0",
+    };
+    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+        struct tsm_buf query = {};
+        tsm_buf_puts(&query, queries[i]);
+        char *whole = ask(nullptr, &query);
+        if (strstr(whole, "\"error\"") && !strstr(whole, "has the types"))
+            fail_msg("%s: %s", queries[i], whole);
+        for (unsigned steps = 1, left = 0; !left; steps++) {
+            struct countdown c = {.steps = steps};
+            struct tsm_account account;
+            tsm_buf_puts(&query, queries[i]);
+            tsm_account_init(&account, nullptr, 0);
+            tsm_account_ends(&account, count_down, &c);
+            tsm_account_enter(&account);
+            tsm_account_thread.work = TSM_ACCOUNT_STEP;
+            char *answer = ask(&c.control, &query);
+            tsm_account_enter(nullptr);
+            left = c.steps;
+            if (strcmp(answer, whole) != 0 && (left || !strstr(answer, "query interrupted")))
+                fail_msg("%s at step %u: %s", queries[i], steps, answer);
+            tsm_free(answer);
+        }
+        tsm_free(whole);
+    }
+}
+
 static int64_t processor_time(void)
 {
     struct timespec t;
@@ -265,12 +323,13 @@ static void test_shape(void **state)
 
 int main(void)
 {
-    enum { OTHERS = 4, SHAPES = sizeof shapes / sizeof *shapes };
+    enum { OTHERS = 5, SHAPES = sizeof shapes / sizeof *shapes };
     struct CMUnitTest tests[OTHERS + SHAPES] = {
         cmocka_unit_test(test_nested_columns_are_followed_once),
         cmocka_unit_test(test_having_names_a_column_that_reads_its_own_name),
         cmocka_unit_test(test_costly_patterns_are_refused),
         cmocka_unit_test(test_parameters_are_counted_at_each_use),
+        cmocka_unit_test(test_an_end_at_any_step_gives_no_wrong_answer),
     };
     for (size_t i = 0; i < SHAPES; i++)
         tests[OTHERS + i] = (struct CMUnitTest){

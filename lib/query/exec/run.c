@@ -701,7 +701,7 @@ static int run_prepared(struct tsm_run *r, struct tsm_sink *sink, struct tsm_err
     code = code ? code : tsm_ranges_set(r, run_outermost, err);
     if (!code)
         code = run_one(r, (r->q->opt->memory - r->q->write_memory) / count_shares(r), err);
-    return code;
+    return code ? code : tsm_account_step(err); /* fails if a part has stopped early */
 }
 
 static int run_outermost(struct tsm_query_ctx *q, const struct tsm_compiled *c,

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/account.h"
 #include "base/huge.h"
 #include "base/parallel.h"
 #include "base/sort.h"
@@ -61,6 +62,8 @@ static bool numeric(enum tsm_data_type t)
 void tsm_unit_find_readable(struct tsm_unit *u, struct tsm_plan *p)
 {
     u->readable = tsm_arena_calloc(&p->arena, p->nfields + 1);
+    if (tsm_account_work(p->nfields, nullptr))
+        return;
     for (size_t f = 0; f < p->nfields; f++) {
         const struct tsm_plan_field *want = &p->fields[f];
         const struct tsm_unit_field *have = tsm_unit_field_find(u, want->name);

@@ -4,6 +4,7 @@
  */
 #include "query/exec/subquery/subquery_plan.h"
 
+#include "base/account.h"
 #include "base/alloc.h"
 #include "influxql/sql_form.h"
 #include "query/exec/formulas.h"
@@ -105,6 +106,7 @@ static bool add_named(void *ctx, const struct tsm_expr *e)
     enum { MOST_NAMES = 64 }; /* they are searched one by one */
     struct planner *k = ctx;
     const struct tsm_formulas *all = k->f->formulas;
+    k->refused |= tsm_account_work(k->b->shape->nshown, nullptr) != TSM_OK;
     if (e->kind != TSM_EXPR_VAR || k->refused)
         return !k->refused;
     struct tsm_str name = e->u.var.name;
@@ -142,7 +144,8 @@ static void add_call(struct planner *k, const struct tsm_call *outer)
     struct tsm_shape *s = k->f->shape;
     const struct tsm_out_column *c = find_column(k->b, outer->field, false);
     enum tsm_type type = tsm_type_of(outer->arg);
-    k->refused = !check_column(k, c, type) || k->field == SIZE_MAX;
+    k->refused = !check_column(k, c, type) || k->field == SIZE_MAX ||
+                 tsm_account_work(k->b->shape->nshown, nullptr);
     if (k->refused)
         return;
     k->f->formulas->of_call[s->ncalls] = formula_for(k, c, type);
