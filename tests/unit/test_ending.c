@@ -198,8 +198,8 @@ static void test_an_end_at_any_step_gives_no_wrong_answer(void **)
 {
     static const char *const queries[] = {
         "SELECT mean(w), count(w) FROM (SELECT v + v AS w FROM m) WHERE w > 0 GROUP BY host",
-        "SELECT min(n) FROM (SELECT count(v) AS n FROM m WHERE time >= 0 AND time < 3m "
-        "GROUP BY time(1m) HAVING n < 5)",
+        ("SELECT min(n) FROM (SELECT count(v) AS n FROM m WHERE time >= 0 AND time < 3m "
+         "GROUP BY time(1m) HAVING n < 5)"),
         "SELECT sum(COALESCE(v, u) + lag(v)) FROM m GROUP BY /./",
         "SELECT elapsed(v) + 1s FROM m",
         "SELECT sum(COALESCE(v, u)) FROM m WHERE host = 'a' + 'b' OR host !~ /x.*/",
