@@ -180,6 +180,8 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
     tsm_engine_override_limits(n->engine, by_policy ? NULL : &entry->limits);
     tsm_engine_set_restoring(n->engine,
                              entry->limited == TSM_LIMITS_NONE && tsm_node_rules(n).restores);
+    bool subscribed = !entry->id.watched && tsm_subscribers_exist(n->subscribers);
+    uint64_t types = subscribed ? tsm_node_subscriptions_types(points) : 0;
     int rc = check_map(n, entry, points, err);
     if (rc == TSM_OK)
         rc = write_in_window(n, entry, points, &w, err);
@@ -193,8 +195,8 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
         w.outcome.cause = tsm_buf_view(&w.cause);
         tsm_senders_add(n->senders, &entry->id, entry->now, &w.outcome);
     }
-    if (rc == TSM_OK && !entry->id.watched && tsm_subscribers_exist(n->subscribers))
-        tsm_node_subscriptions_written(n, entry, points->n, w.rejected);
+    if (rc == TSM_OK && subscribed)
+        tsm_node_subscriptions_written(n, entry, points, types, w.rejected);
     if (rc == TSM_OK && n->ingress)
         count_ingress(n, entry, &w);
     tsm_free(w.rejected);

@@ -1,6 +1,7 @@
 /* cluster/subscriptions.c: what client/subscribers.h needs of a data node. */
 #include "cluster/subscriptions.h"
 
+#include "base/alloc.h"
 #include "base/pack.h"
 #include "cluster/data_node_impl.h"
 #include "format/line_fit.h"
@@ -104,18 +105,44 @@ int tsm_node_subscriptions_restore(struct tsm_data_node *n, struct tsm_str unsen
     return tsm_subscribers_load(n->subscribers, unsent, err);
 }
 
+uint64_t tsm_node_subscriptions_types(const struct tsm_points *points)
+{
+    uint64_t digest = 0;
+    for (size_t i = 0; i < points->n; i++)
+        for (uint32_t k = 0; k < points->points[i].nfields; k++)
+            digest = digest * 31 + points->fields[points->points[i].first_field + k].type;
+    return digest;
+}
+
+/* Appends an entry with the numbers as they were stored, in place of the logged one. */
+static void pack_converted(struct tsm_buf *write, const struct tsm_raft_entry *entry,
+                           const struct tsm_points *points)
+{
+    const struct tsm_raft_entry head = {.now = entry->now, .db = entry->db, .packs = true};
+    struct tsm_entry_encoder *e = tsm_entry_encoder_new();
+    size_t len;
+    uint8_t *bytes = tsm_entry_batch(e, &head, points, 0, points->n, &len);
+    tsm_pack_text(write, tsm_str((const char *)bytes, len));
+    tsm_free(bytes);
+    tsm_entry_encoder_free(e);
+}
+
 void tsm_node_subscriptions_written(struct tsm_data_node *n, const struct tsm_raft_entry *entry,
-                                    size_t points, const bool *rejected)
+                                    const struct tsm_points *points, uint64_t types,
+                                    const bool *rejected)
 {
     bool shared = atomic_load(&n->level) >= TSM_LEVEL_SENT;
-    size_t stored = points;
+    size_t stored = points->n;
     struct tsm_buf write = {0};
-    for (size_t i = 0; rejected && i < points; i++)
+    for (size_t i = 0; rejected && i < points->n; i++)
         stored -= rejected[i];
     if (!stored || (!shared && !entry->ours))
         return;
-    tsm_pack_text(&write, entry->bytes);
-    for (size_t i = 0; rejected && i < points; i++)
+    if (types == tsm_node_subscriptions_types(points))
+        tsm_pack_text(&write, entry->bytes);
+    else
+        pack_converted(&write, entry, points);
+    for (size_t i = 0; rejected && i < points->n; i++)
         tsm_buf_byte(&write, rejected[i]);
     tsm_subscribers_send(n->subscribers, entry->db, entry->rp, shared ? entry->index : 0,
                          tsm_buf_view(&write), stored);

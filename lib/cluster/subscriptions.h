@@ -27,9 +27,13 @@ void tsm_node_subscriptions_changed(struct tsm_data_node *n, const struct tsm_ch
 /* The same after a snapshot has replaced the state. Its `unsent` replaces the queues. */
 [[nodiscard]] int tsm_node_subscriptions_restore(struct tsm_data_node *n, struct tsm_str unsent,
                                                  struct tsm_err *err);
-/* By who applies a batch of so many points. rejected: for each of them; NULL: none is. */
+/* A digest of the types of all values, which changes if the engine converts one. */
+[[nodiscard]] uint64_t tsm_node_subscriptions_types(const struct tsm_points *points);
+/* By who applies a batch. types: that digest before the engine got the points. rejected: for each
+ * point; NULL: none is. */
 void tsm_node_subscriptions_written(struct tsm_data_node *n, const struct tsm_raft_entry *entry,
-                                    size_t points, const bool *rejected);
+                                    const struct tsm_points *points, uint64_t types,
+                                    const bool *rejected);
 
 /* The keeper's state, zeroed at first: a new leader sends from this index and monotonic time on. */
 struct tsm_taking_over {

@@ -413,10 +413,12 @@ accounted() {
     subscribe ALL 1
     put 204 0 '' "m v=1 $((now - 5))"
     gives 204 0 'write?db=x' -d 'open v=2'
+    put 204 0 '' "signs v=5i $now" "signs v=6u $now"
     must 0 'SELECT v INTO copy FROM m'
     must 0 'CREATE CONTINUOUS QUERY c ON x RESAMPLE EVERY 1s FOR 1m BEGIN
         SELECT sum(v) AS v INTO sums FROM m GROUP BY time(1s) END'
     wait_until grep -x "sums v=1 $((now - 5))000000000" s1
+    grep -x "signs v=6i ${now}000000000" s1
     grep -x "copy v=1 $((now - 5))000000000" s1
     gives 200 0 'query?db=x&epoch=ns&q=SELECT+v+FROM+open'
     grep -F "[[$(sed -n 's/^open v=2 //p' s1),2]]" body
