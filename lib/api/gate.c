@@ -14,7 +14,6 @@
 #include "api/call.h"
 #include "api/prometheus.h"
 #include "api/spares.h"
-#include "api/write.h"
 #include "base/banned.h"
 
 constexpr size_t UNPACKED_MAX = 256 << 20; /* bytes, when max_body is 0 */
@@ -154,6 +153,17 @@ static bool refuse(struct tsm_request *r, const struct gate *g, const char *what
     return false;
 }
 
+void tsm_gate_undecoded(struct tsm_request *r, int rc, const struct tsm_err *err)
+{
+    if (rc == TSM_EBUSY)
+        tsm_request_lacks_memory(r, err->msg);
+    else if (rc == TSM_EUSAGE)
+        tsm_request_error(r, TSM_HTTP_UNSUPPORTED_MEDIA_TYPE, "%s", err->msg);
+    else
+        tsm_request_error(r, rc == TSM_ELIMIT ? TSM_HTTP_CONTENT_TOO_LARGE : TSM_HTTP_BAD_REQUEST,
+                          "%s", err->msg);
+}
+
 /* Unpacks snappy in the body's place. */
 static bool unpack(struct tsm_request *r, const struct gate *g, bool announced)
 {
@@ -172,7 +182,7 @@ static bool unpack(struct tsm_request *r, const struct gate *g, bool announced)
     else if (rc == TSM_EPARSE && !announced)
         refuse(r, g, "the body is", "not snappy");
     else if (rc != TSM_OK)
-        tsm_write_undecoded(r, rc, &err);
+        tsm_gate_undecoded(r, rc, &err);
     return rc == TSM_OK;
 }
 

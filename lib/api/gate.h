@@ -5,6 +5,7 @@
 #ifndef TSM_NET_API_GATE_H
 #define TSM_NET_API_GATE_H
 
+struct tsm_err;
 struct tsm_request;
 
 enum tsm_gate {
@@ -18,5 +19,7 @@ enum tsm_gate {
 /* True: r->body is unpacked, and nothing shows that it is meant for another route. False: an answer
  * has been set. Call it once for a request. */
 [[nodiscard]] bool tsm_gate_passes(struct tsm_request *r, enum tsm_gate gate);
+/* Answers after a decoder has failed. */
+void tsm_gate_undecoded(struct tsm_request *r, int rc, const struct tsm_err *err);
 
 #endif

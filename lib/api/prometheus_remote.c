@@ -76,7 +76,7 @@ static bool read_points(struct tsm_request *r, struct tsm_points *points)
     if (rc == TSM_OK)
         withhold(r, &dropped);
     else
-        tsm_write_undecoded(r, rc, &err);
+        tsm_gate_undecoded(r, rc, &err);
     return rc == TSM_OK;
 }
 

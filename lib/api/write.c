@@ -228,17 +228,6 @@ static bool answer_v3(struct tsm_request *r, const struct tsm_write_result *resu
     return true;
 }
 
-void tsm_write_undecoded(struct tsm_request *r, int rc, const struct tsm_err *err)
-{
-    if (rc == TSM_EBUSY)
-        tsm_request_lacks_memory(r, err->msg);
-    else if (rc == TSM_EUSAGE)
-        tsm_request_error(r, TSM_HTTP_UNSUPPORTED_MEDIA_TYPE, "%s", err->msg);
-    else
-        tsm_request_error(r, rc == TSM_ELIMIT ? TSM_HTTP_CONTENT_TOO_LARGE : TSM_HTTP_BAD_REQUEST,
-                          "%s", err->msg);
-}
-
 static void no_database(struct tsm_request *r, const char *message)
 {
     tsm_call_add_reason(r, TSM_REASON_NO_DATABASE);

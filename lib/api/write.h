@@ -45,7 +45,5 @@ void tsm_write_losses(struct tsm_request *r, const struct tsm_maker_faults *faul
  * nothing. Logs them if points are among that. */
 const char *tsm_write_report(struct tsm_request *r, const struct tsm_write_result *result,
                              uint64_t stored);
-/* Answers after a decoder has failed. TSM_EUSAGE: the message is of another kind. */
-void tsm_write_undecoded(struct tsm_request *r, int rc, const struct tsm_err *err);
 
 #endif

@@ -449,8 +449,9 @@ END
     tsm-inspect export early | tsm-ingest -q -d again -b db --precision ns
     [ "$(tsm-inspect export again)" = $'m v=2 5\nm v=1 '"$now" ]
     seq -f 'm v=1 %.0f00000000' 0 50000 | tsm-ingest -n
-    run -0 tsm-ingest -n --precision ms <<<'m v=1 700000001'
-    [[ $output == *'--precision s' ]]
+    run -1 tsm-ingest -n --precision ms <<<'m v=1 700000001'
+    [[ $output == *'give --precision s, or write it in nanoseconds'* ]]
+    tsm-ingest -n --precision ns <<<'m v=1 700000001000000'
     for time in '' 5 1000000000 1700000000000000000; do
         run -0 tsm-ingest -n <<<"m v=1 $time"
         [ -z "$output" ]

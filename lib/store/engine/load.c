@@ -450,7 +450,7 @@ static int write_parts(struct load *l, struct batch *b, struct tsm_err *err)
 }
 
 /* A file has older points than a request. So one that begins with dates from 1980 to 2100 in
- * another unit is refused before any is stored; a unit that was given gets only a hint. Whole
+ * another unit is refused before any is stored, unless nanoseconds were asked for. Whole
  * seconds may well be meant as they are, so they have to land between 2010 and now. An export has
  * nanoseconds, and times that count from 0 are no dates. */
 static int check_precision(struct load *l, const struct batch *b, struct tsm_err *err)
@@ -472,13 +472,12 @@ static int check_precision(struct load *l, const struct batch *b, struct tsm_err
     tsm_buf_printf(&text, "%s: ", l->file->name);
     if (given)
         tsm_buf_printf(&text,
-                       "times as %lld are in 1970; if they mean others, say so with --precision %s",
-                       (long long)number, unit);
+                       "the time %lld is in 1970 in the given unit: give %s%s, or write it in "
+                       "nanoseconds and give %sns if 1970 is meant",
+                       (long long)number, l->units.option, unit, l->units.option);
     else
         tsm_unit_advice(&text, number, unit, l->units.option);
-    if (given && l->opt->csv_news)
-        l->opt->csv_news(l->opt->ctx, TSM_CSV_HINT, tsm_buf_cstr(&text));
-    int rc = given ? TSM_OK : tsm_err_set(err, TSM_EPARSE, "%s", tsm_buf_cstr(&text));
+    int rc = tsm_err_set(err, TSM_EPARSE, "%s", tsm_buf_cstr(&text));
     tsm_buf_release(&text);
     return rc;
 }
