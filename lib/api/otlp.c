@@ -90,7 +90,9 @@ struct walk {
     struct tsm_map others; /* from key and time */
     struct young *young;
     size_t nyoung, capyoung;
-    bool from_sdk; /* the resource at hand */
+    /* The resource at hand: */
+    bool from_sdk;
+    bool anonymous; /* an SDK's own resource, which all processes of a service share */
     /* The metric at hand: */
     struct tsm_str name;
     uint32_t kind;
@@ -420,10 +422,22 @@ static void put_zeros(struct walk *w, const struct young *y)
 
 /* ---- the walk -------------------------------------------------------------------------------- */
 
+/* The counts of two processes in one series would look like resets to each other. Without an id,
+ * only the start time tells them apart. */
+static void name_process(struct walk *w, const struct point *p)
+{
+    char text[TSM_NUM_MAX];
+    if (!w->anonymous || !w->accumulates || !word(p->start))
+        return;
+    const struct tsm_str start = tsm_str(text, tsm_format_uint(text, word(p->start)));
+    tsm_otlp_tags_add(&w->own, TSM_STR("otel.start"), tsm_arena_str(&w->r.texts, start));
+}
+
 static void take_point(struct walk *w, struct tsm_str message)
 {
     struct point p = {0};
     read_point(w, message, &p);
+    name_process(w, &p);
     tsm_otlp_tags_join(&w->all, &w->scope, &w->own);
     if ((p.flags & NO_RECORDED_VALUE) || (!p.value.p && (w->kind == GAUGE || w->kind == SUM))) {
         w->dropped->unrecorded++;
@@ -527,7 +541,9 @@ static void take_resource(struct walk *w, struct tsm_str group)
     read_origin(w, group, RESOURCE_ATTRIBUTE);
     tsm_otlp_tags_join(&w->resource, &(struct tsm_otlp_tags){0}, &w->own);
     const struct tsm_series resource = {.tags = w->resource.list, .ntags = w->resource.n};
-    w->from_sdk = w->opt->from_sdk || tsm_series_tag(&resource, TSM_STR("telemetry.sdk.name")).p;
+    const bool of_sdk = tsm_series_tag(&resource, TSM_STR("telemetry.sdk.name")).p;
+    w->from_sdk = of_sdk || w->opt->from_sdk;
+    w->anonymous = of_sdk && !tsm_series_tag(&resource, TSM_STR("service.instance.id")).p;
     for (uint32_t id; (id = next(w, &group, &f));)
         if (id == GROUP_MEMBER)
             take_scope(w, f.bytes);
