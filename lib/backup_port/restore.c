@@ -63,15 +63,16 @@ static void await_more(struct tsm_restore *r)
     r->ends = tsm_monotonic() + (lacks ? LONG_SILENCE : SHORT_SILENCE);
 }
 
-static void log_and_free(const struct tsm_backup_options *opt, char *text)
+static void log_and_free(const struct tsm_backup_options *opt, const struct tsm_restore_target *t,
+                         char *text)
 {
-    opt->log(opt->log_ctx, text);
+    char *line = tsm_asprintf("restore: %.*s: %s", (int)t->database.n, t->database.p, text);
+    opt->log(opt->log_ctx, line);
+    tsm_free(line);
     tsm_free(text);
 }
 
-#define SAY(opt, t, format, ...)                                                   \
-    log_and_free(opt, tsm_asprintf("restore: %.*s: " format, (int)(t)->database.n, \
-                                   (t)->database.p __VA_OPT__(, ) __VA_ARGS__))
+#define SAY(opt, t, ...) log_and_free(opt, t, tsm_asprintf(__VA_ARGS__))
 
 /* Whether to repeat a step that began at a monotonic time and has failed; pauses before. A leader
  * may change meanwhile, and a disk may be full for a while. */
