@@ -85,7 +85,8 @@ void tsm_points_check_unit(struct tsm_points *points, size_t first, struct tsm_u
     for (size_t i = first; widths && i < points->n;) {
         int64_t time = points->points[i++].time;
         const char *unit = tsm_unit_between(time, now - WEEK, now + WEEK);
-        if (unit && !counts_from_zero(c, time)) {
+        /* A clock in ms ends in nine zeros for one millisecond in eleven days. */
+        if (unit && time % TSM_SEC && !counts_from_zero(c, time)) {
             reject_dates(points, first, time, unit, c->option, reject, ctx);
             i = first; /* once for each unit at most */
         }
