@@ -19,7 +19,11 @@ static void check_points(const struct tsm_points *points)
         const struct tsm_point *point = &points->points[i];
         if (point->nfields != 1 || point->first_field >= points->nfields || point->raw_key.n == 0 ||
             point->hash != tsm_hash(point->raw_key) || point->time < TSM_TIME_MIN ||
-            point->time > TSM_TIME_MAX || !isfinite(points->fields[point->first_field].value.f))
+            point->time > TSM_TIME_MAX)
+            abort();
+        const struct tsm_field *f = &points->fields[point->first_field];
+        if (tsm_str_eq(f->name, TSM_STR("value")) ? f->type != TSM_FLOAT || !isfinite(f->value.f)
+                                                  : f->type != TSM_STRING)
             abort();
     }
 }
@@ -46,7 +50,10 @@ static void check_lines(const struct tsm_points *points)
     for (size_t i = 0; i < back.n; i++)
         if (!tsm_str_eq(back.points[i].raw_key, points->points[i].raw_key) ||
             back.points[i].time != points->points[i].time ||
-            back.fields[i].value.f != points->fields[i].value.f)
+            back.fields[i].type != points->fields[i].type ||
+            (back.fields[i].type == TSM_FLOAT
+                 ? back.fields[i].value.f != points->fields[i].value.f
+                 : !tsm_str_eq(back.fields[i].value.s, points->fields[i].value.s)))
             abort();
     tsm_points_release(&back);
     tsm_buf_release(&text);
