@@ -14,6 +14,7 @@
 #include "query_cases.h"
 
 #include "base/alloc.h"
+#include "query/exec/strategy.h"
 #include "query/query.h"
 #include "result/writer.h"
 #include "sys/fs.h"
@@ -259,23 +260,15 @@ static void test_split(void **state)
 }
 
 static size_t answered; /* bytes */
-static unsigned questions;
 
 static void measure(struct tsm_buf *answer)
 {
     answered += answer->len;
 }
 
-/* The first question for rows gets a part that the machine does not know, as if it were older. */
-static void extend_once(struct tsm_buf *question)
-{
-    if (++questions == 2)
-        tsm_buf_byte(question, 0);
-}
-
 /* Returns the bytes that a machine sends. The result must be that of local shards, also where
  * values and times are equal. */
-static size_t bytes_for(const char *query, void (*spoil_question)(struct tsm_buf *))
+static size_t bytes_for(const char *query, unsigned disabled)
 {
     struct tsm_query_options near = options(), far = options();
     struct far_source source;
@@ -283,10 +276,10 @@ static size_t bytes_for(const char *query, void (*spoil_question)(struct tsm_buf
     struct tsm_machines machines = {.all = &all, .n = 1};
     far_source_open(&source, &near);
     source.spoil_answer = measure;
-    source.spoil_question = spoil_question;
+    far.disabled = disabled;
     tsm_machines_init(&machines);
     far.source = &machines.source;
-    answered = questions = 0;
+    answered = 0;
     char *want = query_answer(&near, tsm_str_of(query)),
          *got = query_answer(&far, tsm_str_of(query));
     assert_non_null(strstr(want, "values"));
@@ -307,7 +300,7 @@ static void test_only_top_rows_travel(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof sorted / sizeof *sorted; i++)
-        assert_true(10 * bytes_for(sorted[i], NULL) < bytes_for(sorted[i], extend_once));
+        assert_true(10 * bytes_for(sorted[i], 0) < bytes_for(sorted[i], 1U << TSM_USE_TOP_N_ROWS));
 }
 
 static void spoil(struct tsm_buf *b)
