@@ -124,6 +124,7 @@ go_on() {
     begin_restore
     db=side put 204 0 '' 'other v=4 4'
     kill "$client"
+    wait "$client" || true # else it may read the pipe's end, and close its archive in good order
     exec 7>&-
     wait_until grep 'restore: side: not complete' log0
     db=side fails 0 'SELECT v FROM m' "$UNFINISHED"
