@@ -73,7 +73,7 @@ static const struct gate {
 /* ---- the kind of a body ---------------------------------------------------------------------- */
 
 /* Descends to the first field that only one of the schemas has. A path has a byte for each level:
- * the field's number << 3 | its wire type. The kind of a field counts unless one inside it tells. */
+ * the field's number << 3 | its wire type. A field's kind counts unless one inside it tells. */
 static enum kind kind_of_protobuf(struct tsm_str message, uint64_t path)
 {
     static const struct {

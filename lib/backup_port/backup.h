@@ -10,7 +10,7 @@
  *   0  the files of a shard that were written after a given time, as a tar archive
  *   5  the same with the blocks of a range of time: -start and -end
  *   6  makes the databases of a backup. Behind the JSON are the bytes of its meta.db. Answer:
- *      0x59590101, a number of pairs, and for each the number of a shard in the backup and for request 7
+ *      0x59590101, a number of pairs, and for each a shard's number in the backup and in request 7
  *   7  takes in the points of a shard. Instead of JSON there are the shard's number (64 bits) and a
  *      tar archive. There is no answer
  *

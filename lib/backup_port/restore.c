@@ -165,7 +165,7 @@ static void tell_left_out(const struct tsm_backup_options *opt, const struct tsm
     }
 }
 
-/* The first policy is made with its database. As its default, the mark would get clients' points. */
+/* The first policy is made with its database. As the default, the mark would get points. */
 static int create(const struct tsm_backup_options *opt, struct tsm_restore_target *t,
                   struct tsm_err *err)
 {

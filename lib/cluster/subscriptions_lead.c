@@ -1,5 +1,5 @@
 /*
- * cluster/subscriptions_lead.c: when this member sends to subscribers, and logs how far it has come.
+ * cluster/subscriptions_lead.c: when this member sends to subscribers, and logs its progress.
  * It is apart from subscriptions.c, which tools link to replay a log, as it needs raft's network.
  */
 #include "cluster/subscriptions.h"
